@@ -1,61 +1,68 @@
-import { writeFile } from 'node:fs/promises';
+import { appendFile, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import process from 'node:process';
-import { killChildren } from '../processes/cluster/program.ts';
 import { buildEtcd } from './measure/etcd.ts';
 import { describeMachine } from './measure/machine.ts';
-import type { Runner, Sample } from './measure/round.ts';
 import { newRunner } from './measure/runners.ts';
 import { checkSameResults } from './measure/same-results.ts';
+import { Trial } from './measure/trial.ts';
 import { type Contender, labelOf } from './plan/contenders.ts';
-import { type Plan, parsePlan, roundsOf, warmUpRoundsOf } from './plan/plan.ts';
+import {
+  estimateSeconds,
+  initialWarmUpSeconds,
+  type Plan,
+  parsePlan,
+  roundsOf,
+} from './plan/plan.ts';
 import type { Row } from './plan/rows.ts';
-import { formatEnvironment, formatProgress, formatTables, formatTargets } from './report/report.ts';
-import { type Results, type RowResult, type Series, serialize } from './report/results.ts';
+import { formatEnvironment, formatFailures, formatRow } from './report/report.ts';
+import { type Results, type RowResult, serialize } from './report/results.ts';
 
-const MAX_REPEATS = 5;
+const EVIDENCE_FILE = join(tmpdir(), `quorate-bench-${process.pid}.log`);
 
-/** Repeats a round that fails, typically because leadership was lost, and records why. */
-async function runRound(runner: Runner, { contender, failures }: Series): Promise<Sample> {
-  for (let left = MAX_REPEATS; ; left -= 1) {
-    try {
-      return await runner.round();
-    } catch (error) {
-      if (left === 0) throw error;
-      const [reason = ''] = String(error).split('\n');
-      failures.push(reason);
-      console.error(
-        `${labelOf(contender)}: repeating a round: ${reason}\n${runner.logs?.() ?? ''}`,
-      );
-    }
-  }
+function newTrial(row: Row, contender: Contender, plan: Plan): Trial {
+  return new Trial(contender, {
+    warmUpSeconds: initialWarmUpSeconds(row, contender, plan),
+    newRunner: () => newRunner(row, contender),
+    async saveEvidence(event, details) {
+      const title = `${row.id}, ${labelOf(contender)}: ${event}`;
+      console.error(`${title}; the server logs are in ${EVIDENCE_FILE}`);
+      await appendFile(EVIDENCE_FILE, `=== ${new Date().toISOString()} ${title}\n${details}\n`);
+    },
+  });
 }
 
 /** Alternates between contenders, so that background noise affects them equally. */
-async function runInterleaved(group: readonly Series[], row: Row, plan: Plan): Promise<void> {
-  const runners = new Map<Series, Runner>();
-  try {
-    for (const series of group)
-      runners.set(series, await newRunner(row, series.contender, plan.length));
-    for (let round = -warmUpRoundsOf(row, plan); round < roundsOf(row, plan); round += 1) {
-      for (const [series, runner] of runners) {
-        const sample = await runRound(runner, series);
-        if (round >= 0) series.samples.push(sample);
-      }
+async function runInterleaved(trials: readonly Trial[], row: Row, plan: Plan): Promise<void> {
+  await Promise.all(trials.map((trial) => trial.start()));
+  for (let round = 0; round < roundsOf(row, plan); round += 1) {
+    // Rotate the order, so that no contender is always the first to run.
+    const first = round % trials.length;
+    for (const trial of [...trials.slice(first), ...trials.slice(0, first)]) {
+      await trial.round(plan.length);
     }
-  } finally {
-    await Promise.all([...runners.values()].map((runner) => runner.close()));
   }
+  await Promise.all(trials.map((trial) => trial.close()));
 }
 
 async function measureRow(row: Row, plan: Plan): Promise<RowResult> {
-  const newSeries = (contender: Contender): Series => ({ contender, samples: [], failures: [] });
-  const ours = row.ours.map(newSeries);
-  const baselines = row.baselines.map(newSeries);
+  const ours = row.ours.map((contender) => newTrial(row, contender, plan));
+  const baselines = row.baselines.map((contender) => newTrial(row, contender, plan));
   const all = [...ours, ...baselines];
-  const groups = row.isSequential ? all.map((series) => [series]) : [all];
+  const groups = row.hasLargeHeap ? all.map((trial) => [trial]) : [all];
   for (const group of groups) await runInterleaved(group, row, plan);
-  return { id: row.id, name: row.name, kind: row.kind, ours, baselines };
+  return {
+    id: row.id,
+    name: row.name,
+    kind: row.kind,
+    hasLargeHeap: row.hasLargeHeap === true,
+    ours: ours.map(({ series }) => series),
+    baselines: baselines.map(({ series }) => series),
+  };
 }
+
+const minutes = (seconds: number): string => `${(seconds / 60).toFixed(1)} min`;
 
 /** Measures the rows selected by `args`, printing and saving each as it finishes. */
 export async function run(args: string[]): Promise<void> {
@@ -76,19 +83,19 @@ export async function run(args: string[]): Promise<void> {
   const command = args.length === 0 ? 'npm run bench' : `npm run bench -- ${args.join(' ')}`;
   const machine = await describeMachine();
   const results: Results = { date: new Date().toISOString(), command, machine, etcd, rows };
-  for (const row of plan.rows) {
-    console.error(`${new Date().toTimeString().slice(0, 8)} ${row.id}`);
-    try {
-      const result = await measureRow(row, plan);
-      rows.push(result);
-      console.error(formatProgress(result));
-      if (plan.json !== null) await writeFile(plan.json, serialize(results));
-    } catch (error) {
-      // Continue with the remaining rows.
-      console.error(`skipping ${row.id}:`, error);
-      process.exitCode = 1;
-      await killChildren();
-    }
+  for (const [at, row] of plan.rows.entries()) {
+    const left = minutes(estimateSeconds(plan.rows.slice(at), plan));
+    const time = `${minutes(process.uptime())} elapsed, about ${left} left`;
+    console.error(`[${at + 1}/${plan.rows.length}] ${row.id}: ${time}`);
+    const result = await measureRow(row, plan);
+    rows.push(result);
+    if (plan.json !== null) await writeFile(plan.json, serialize(results));
+    console.log(`${formatRow(result)}\n`);
+    const isIncomplete = [...result.ours, ...result.baselines].some(
+      ({ samples }) => samples.length < roundsOf(row, plan),
+    );
+    if (isIncomplete) process.exitCode = 1;
   }
-  console.log(`\n${formatTables(rows)}\n\n${formatTargets(rows)}\n\n${formatEnvironment(results)}`);
+  console.log(`${formatFailures(rows)}\n\n${formatEnvironment(results)}`);
+  console.error(`finished in ${minutes(process.uptime())}`);
 }

@@ -17,11 +17,11 @@ npm run bench -- publish [FILE]     writes the last full run, or FILE, to the do
 npm run bench -- profile [OPTIONS]  profiles CPU usage for each row; needs perf and root
 npm run bench -- instructions       counts instructions per write with Valgrind; --record saves them
 
-  --only ID    only this row, such as lock/16, or this group, such as lock; may be repeated
-  --all        also run the group "more"
+  --only ID    only this row, such as heap/4k, or this group, such as heap; may be repeated
+  --all        also run the groups "lock" and "more"
   --quick      short rounds and small states: shows that the harness works, measures nothing
-  --rounds N   rounds of each contender, 3 by default; some rows have a fixed number
-  --seconds N  length of a round under load, 2 by default
+  --rounds N   rounds of each contender, 5 by default; the slowest rows have fewer
+  --seconds N  length of a round under load, 3 by default
   --json FILE  output file; a full run defaults to dev/bench/results.json
 
 ${ROWS.join('\n')}`;

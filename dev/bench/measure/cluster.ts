@@ -1,7 +1,8 @@
+import process from 'node:process';
 import { numberField } from '../../processes/cluster/peer-process.ts';
 import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
-import type { NodeContender } from '../plan/contenders.ts';
+import { type NodeContender, TUNED_GOGC } from '../plan/contenders.ts';
 import type { Runner } from './round.ts';
 
 /** hashicorp's defaults: the suite's own are shorter. */
@@ -18,11 +19,11 @@ const GO_CACHED_ENTRIES = 512;
 const LARGE_BATCHES = { maxAppendEntries: 1024, batchApplyCh: true };
 /** Tuned Go caches as many full batches as default Go does: 512 / 64. */
 const GO_CACHED_BATCHES = 8;
+const DEFAULT_GOGC = 100;
 const NODE_NAMES = ['a', 'b', 'c'];
 /** Short rounds keep fast contenders from overshooting the target log length. */
 const FILL_LOAD = { mode: 'write', size: 256, concurrency: 1024, warmup: 0, seconds: 0.1 };
-const LOG_LINES = 8;
-export const WAIT_MS = 240_000;
+export const WAIT_MS = 60_000;
 
 /** Starts three empty nodes. Log compaction is disabled unless `config` enables it. */
 export function startCluster(
@@ -32,7 +33,10 @@ export function startCluster(
 ): Promise<ProcessCluster> {
   const args = ['--store', store, '--snapshots', 'file'];
   args.push('--ballast', String(ballast), '--customers', String(customers));
-  if (tunesGC) args.push('--tune-gc');
+  if (tunesGC && kind === 'ts') args.push('--tune-gc');
+  const env = { ...process.env, GOGC: String(tunesGC ? TUNED_GOGC : DEFAULT_GOGC) };
+  // State changes are logged at this level, and help to explain an election.
+  if (ballast > 0 || customers > 0) args.push('--log-level', 'INFO');
   // A batch holds at most one entry per writer.
   const cachedEntries = Math.max(
     GO_CACHED_ENTRIES,
@@ -43,16 +47,27 @@ export function startCluster(
   // By default, Go reports each request to a follower twice.
   const metrics = kind === 'go' ? { noLegacyTelemetry: true } : {};
   const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...metrics, ...batches, ...config };
-  const specs = NODE_NAMES.map((id) => ({ id, kind, args, config: all }));
+  const specs = NODE_NAMES.map((id) => ({ id, kind, args, env, config: all }));
   return ProcessCluster.started(specs, hasProxies);
 }
 
 /** Implements a runner's `logs` and `close` for a cluster. */
 export function clusterHooks(cluster: ProcessCluster): Pick<Runner, 'logs' | 'close'> {
-  const logOf = (id: string) => cluster.peer(id).log.trimEnd().split('\n').slice(-LOG_LINES);
   return {
-    logs: () => cluster.running().flatMap(logOf).join('\n'),
+    logs: () => cluster.processes.map(({ pid, log }) => `--- process ${pid}\n${log}`).join('\n'),
     close: () => cluster.close(),
+  };
+}
+
+/** Like {@link clusterHooks}, for Raft nodes that should keep their first leader. */
+export function steadyClusterHooks(cluster: ProcessCluster): Omit<Runner, 'round'> {
+  return {
+    ...clusterHooks(cluster),
+    async elections() {
+      await cluster.leader();
+      const terms = [...cluster.leaders.keys()];
+      return Math.max(...terms) - Math.min(...terms);
+    },
   };
 }
 

@@ -17,7 +17,6 @@ import type { Runner, Sample } from './round.ts';
 
 const MODULE = join(ROOT, 'dev/bench/etcd');
 const PROGRAM = join(MODULE, 'bin/etcd');
-const LOG_CHARACTERS = 1000;
 const MAX_ELECTION_MS = 30_000;
 /** Longer than any row, so that no lease has to be renewed. */
 const LEASE_SECONDS = 86_400;
@@ -126,19 +125,18 @@ async function round(
 }
 
 /** Runs three etcd servers. Clients run in this process and connect to the leader. */
-export async function etcdRunner(row: Clients, length: RoundDuration): Promise<Runner> {
+export async function etcdRunner(row: Clients): Promise<Runner> {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-bench-etcd-'));
   const members: Member[] = [];
   for (const name of ['a', 'b', 'c']) {
     members.push({ name, address: await freeAddress(), peerURL: `http://${await freeAddress()}` });
   }
   const servers = members.map((member) => startServer(member, members, directory));
-  const logs = (): string =>
-    servers.map(({ program }) => program.log.slice(-LOG_CHARACTERS)).join('\n');
+  const logs = (): string => servers.map(({ program }) => program.log).join('\n');
   // The other contender must not be measured while these servers start. A round reports a failure.
   await waitFor('a leader of etcd', () => findLeader(servers), MAX_ELECTION_MS).catch(() => {});
   return {
-    round: () => round(servers, row, length),
+    round: (length) => round(servers, row, length),
     logs,
     async close() {
       await Promise.all(servers.map(({ program }) => program.kill()));

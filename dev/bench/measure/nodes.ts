@@ -6,14 +6,13 @@ import { waitFor } from '../../processes/cluster/wait.ts';
 import type { NodeContender } from '../plan/contenders.ts';
 import type { RoundDuration } from '../plan/plan.ts';
 import type { Clients, NodeTask } from '../plan/rows.ts';
-import { clusterHooks, fill, startCluster, WAIT_MS } from './cluster.ts';
+import { clusterHooks, fill, startCluster, steadyClusterHooks, WAIT_MS } from './cluster.ts';
 import { failoverRunner } from './failover.ts';
 import { sampleLoad } from './load.ts';
 import { costOf } from './process-cost.ts';
 import type { Runner, Sample } from './round.ts';
 import { serviceRunner } from './service.ts';
 
-const LONG_MS = 240_000;
 const IDLE_MS = 3000;
 
 function pidsOf(cluster: ProcessCluster, leader: string): number[] {
@@ -32,8 +31,9 @@ async function startPreparedCluster(
     await prepare(cluster);
     return cluster;
   } catch (error) {
+    const logs = clusterHooks(cluster).logs?.();
     await cluster.close();
-    throw error;
+    throw new Error(`${String(error)}\n${logs}`, { cause: error });
   }
 }
 
@@ -64,15 +64,11 @@ async function measureClients(
 }
 
 /** Runs three Raft nodes, with clients in the leader's process. */
-export async function nodeLoadRunner(
-  clients: Clients,
-  contender: NodeContender,
-  length: RoundDuration,
-): Promise<Runner> {
+export async function nodeLoadRunner(clients: Clients, contender: NodeContender): Promise<Runner> {
   const cluster = await startCluster(contender, {}, clients.clients);
   return {
-    round: () => measureClients(cluster, clients, length),
-    ...clusterHooks(cluster),
+    round: (length) => measureClients(cluster, clients, length),
+    ...steadyClusterHooks(cluster),
     async close() {
       try {
         // A lagging Go follower catches up by 64 entries per commit timeout, which can take
@@ -106,7 +102,7 @@ async function restartRunner(entries: number, contender: NodeContender): Promise
       await Promise.all(ids.map((id) => cluster.stop(id, 'shutdown')));
       const startMs = performance.now();
       await Promise.all(ids.map((id) => cluster.start(id)));
-      await waitFor('an answered read', () => Promise.any(ids.map(read)), LONG_MS);
+      await waitFor('an answered read', () => Promise.any(ids.map(read)), WAIT_MS);
       return { value: performance.now() - startMs };
     },
     ...clusterHooks(cluster),
@@ -137,12 +133,12 @@ async function installRunner(bytes: number, contender: NodeContender): Promise<R
     const leader = await made.leader();
     await made.request(leader, 'apply', { cmd: { op: 'bulk', bytes } });
     await made.waitForConvergence();
-    // Compact every log, so that a round can be retried after a leader change.
-    for (const id of made.running()) await made.peer(id).request('snapshot', {}, LONG_MS);
+    // Compact every log, so that any later leader also has to send its snapshot.
+    for (const id of made.running()) await made.peer(id).request('snapshot', {}, WAIT_MS);
   });
   return {
     round: async () => ({ value: await timeToJoin(cluster, 'snapshot') }),
-    ...clusterHooks(cluster),
+    ...steadyClusterHooks(cluster),
   };
 }
 
@@ -156,28 +152,24 @@ async function idle(cluster: ProcessCluster): Promise<Sample> {
 /** Creates a runner that uses a fresh cluster for each round. */
 function freshClusterRunner(
   contender: NodeContender,
-  measure: (cluster: ProcessCluster) => Promise<Sample>,
+  measure: (cluster: ProcessCluster, length: RoundDuration) => Promise<Sample>,
 ): Runner {
   return {
-    async round() {
+    async round(length) {
       const cluster = await startCluster(contender);
-      return measure(cluster).finally(() => cluster.close());
+      return measure(cluster, length).finally(() => cluster.close());
     },
     close: async () => {},
   };
 }
 
 /** Prepares Raft nodes for a task. */
-export async function nodeTaskRunner(
-  task: NodeTask,
-  who: NodeContender,
-  { seconds }: RoundDuration,
-): Promise<Runner> {
+export async function nodeTaskRunner(task: NodeTask, who: NodeContender): Promise<Runner> {
   switch (task.kind) {
     case 'service':
       return serviceRunner(task, who);
     case 'cold':
-      return freshClusterRunner(who, (made) =>
+      return freshClusterRunner(who, (made, { seconds }) =>
         measureClients(made, task, { warmUpSeconds: 0, seconds }),
       );
     case 'failover':

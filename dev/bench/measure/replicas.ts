@@ -2,7 +2,6 @@ import { fileURLToPath } from 'node:url';
 import { numberField, type PeerProcess } from '../../processes/cluster/peer-process.ts';
 import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import type { ReplicaContender } from '../plan/contenders.ts';
-import type { RoundDuration } from '../plan/plan.ts';
 import type { Clients, LargeState } from '../plan/rows.ts';
 import { clusterHooks } from './cluster.ts';
 import { sampleLoad } from './load.ts';
@@ -42,9 +41,8 @@ async function runnerOn(
 export function replicaRunner(
   { act, clients, bytes }: Clients,
   who: ReplicaContender,
-  length: RoundDuration,
 ): Promise<Runner> {
-  return runnerOn(['a', 'b', 'c'], who, async ({ processes: all }) => async () => {
+  return runnerOn(['a', 'b', 'c'], who, async ({ processes: all }) => async (length) => {
     const statuses = await Promise.all(all.map((replica) => ask(replica, { kind: 'status' })));
     const at = statuses.findIndex(({ isLeader }) => isLeader === true);
     const leaderFirst = [...all.slice(at), ...all.slice(0, at)];

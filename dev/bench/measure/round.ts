@@ -1,3 +1,5 @@
+import type { RoundDuration } from '../plan/plan.ts';
+
 /** The result of one round. */
 export interface Sample {
   /** Operations per second for load rows, leader RSS in MB for the idle row, otherwise ms. */
@@ -12,7 +14,6 @@ export interface Sample {
   /** The remaining fields belong to the service row, whose `value` is the p99 latency. */
   readonly p999Ms?: number;
   readonly peakMB?: number;
-  readonly elections?: number;
   readonly failedWrites?: number;
   readonly snapshots?: number;
 }
@@ -20,8 +21,10 @@ export interface Sample {
 /** A contender that is ready for the rounds of a row. */
 export interface Runner {
   /** @throws Error if the round is invalid, for example because the leader changed */
-  round(): Promise<Sample>;
-  /** The last lines of each node's log. */
+  round(length: RoundDuration): Promise<Sample>;
+  /** The increase in the term since the first leader. */
+  elections?(): Promise<number>;
+  /** The tail of each process's log. */
   logs?(): string;
   close(): Promise<void>;
 }

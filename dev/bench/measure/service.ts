@@ -4,7 +4,7 @@ import { numberField } from '../../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import type { NodeContender } from '../plan/contenders.ts';
 import type { ServiceLoad } from '../plan/rows.ts';
-import { clusterHooks, startCluster } from './cluster.ts';
+import { startCluster, steadyClusterHooks } from './cluster.ts';
 import { costOf } from './process-cost.ts';
 import type { Runner, Sample } from './round.ts';
 
@@ -12,14 +12,9 @@ import type { Runner, Sample } from './round.ts';
 const WARM_UP_SHARE = 0.1;
 const SNAPSHOT_SPACING_SHARE = 0.3;
 
-async function currentTerm(cluster: ProcessCluster): Promise<number> {
-  return numberField(await cluster.requestLeader('state', {}), 'term');
-}
-
 async function measure(
   cluster: ProcessCluster,
   { writesPerSecond: rate, seconds }: ServiceLoad,
-  firstTerm: number,
 ): Promise<Sample> {
   await cluster.requestLeader('openLoop', { rate, seconds: seconds * WARM_UP_SHARE });
   const leader = await cluster.leader();
@@ -42,15 +37,13 @@ async function measure(
     p50Ms: numberField(load, 'p50'),
     p999Ms: numberField(load, 'p999'),
     peakMB: Math.max(...costs.map(({ peakBytes }) => peakBytes)) / 1e6,
-    elections: (await currentTerm(cluster)) - firstTerm,
     failedWrites: numberField(load, 'failed'),
     snapshots: finishedMs.filter((timeMs) => timeMs <= endMs).length,
   };
 }
 
-/** Runs a service with a large state. Elections are counted across any retried rounds. */
+/** Runs a service with a large state. */
 export async function serviceRunner(load: ServiceLoad, contender: NodeContender): Promise<Runner> {
   const cluster = await startCluster(contender, { trailingLogs: defaultConfig().trailingLogs });
-  const firstTerm = await currentTerm(cluster);
-  return { round: () => measure(cluster, load, firstTerm), ...clusterHooks(cluster) };
+  return { round: () => measure(cluster, load), ...steadyClusterHooks(cluster) };
 }

@@ -2,17 +2,17 @@ import type { Kind } from '../../processes/cluster/peer-process.ts';
 
 interface BaseContender {
   readonly name: string;
-  /** The lowest acceptable ratio to the row's first baseline. */
-  readonly target?: number;
+  /** Shows the effect of tuning. It has no ratio, because the baseline may be tuned. */
+  readonly isReference?: boolean;
 }
 
 /** Raft nodes: quorate or hashicorp/raft. */
 export interface NodeContender extends BaseContender {
   readonly kind: Kind;
   readonly store: 'wal' | 'lmdb' | 'boltdb';
-  /** quorate only: each process calls `tuneGC()`. */
+  /** Each process calls `tuneGC()`, or runs with a higher `GOGC`. */
   readonly tunesGC?: boolean;
-  /** Go only: the largest `MaxAppendEntries`, `BatchApplyCh`, and a `LogCache` to match. */
+  /** The largest `maxAppendEntries`. Go also gets `BatchApplyCh` and a `LogCache` to match. */
   readonly hasLargeBatches?: boolean;
   /** Number of unrelated live objects in each process. */
   readonly ballast?: number;
@@ -47,11 +47,9 @@ export const contenders = {
   node,
   proxied: { ...node, name: 'behind proxies', hasProxies: true },
   go,
-  tunedGo: { ...go, name: 'tuned Go, raft-wal', hasLargeBatches: true },
   goTransfer: { ...go, name: 'Go, `LeadershipTransfer` first', transfersFirst: true },
   lmdb: { ...node, name: 'quorate, LMDB', store: 'lmdb' },
   bolt: { ...go, name: 'Go, BoltDB', store: 'boltdb' },
-  tunedBolt: { ...go, name: 'tuned Go, BoltDB', store: 'boltdb', hasLargeBatches: true },
   replica,
   follower: { ...replica, name: 'on a follower', isOnFollower: true },
   counter: { ...replica, name: 'counting replica', machine: 'counter' },
@@ -60,12 +58,18 @@ export const contenders = {
   etcd: { name: 'etcd', kind: 'etcd' },
 } as const satisfies Record<string, Contender>;
 
-/** Whether the contender's processes call `tuneGC()`. */
-export function usesTuneGC(contender: Contender): boolean {
-  return contender.kind === 'ts' && contender.tunesGC === true;
+/** The `GOGC` that corresponds to `tuneGC()`: both trade memory for fewer collections. */
+export const TUNED_GOGC = 400;
+
+/** Describes how a contender is tuned. */
+export function settingsOf(contender: Contender): string {
+  if (!('store' in contender)) return 'defaults';
+  const gc = contender.kind === 'ts' ? '`tuneGC()`' : `\`GOGC=${TUNED_GOGC}\``;
+  const settings = [contender.hasLargeBatches && 'large batches', contender.tunesGC && gc];
+  return settings.filter(Boolean).join(', ') || 'defaults';
 }
 
 /** A name that is unique within a row. */
 export function labelOf(contender: Contender): string {
-  return usesTuneGC(contender) ? `${contender.name}, tuneGC()` : contender.name;
+  return `${contender.name} (${settingsOf(contender)})`;
 }

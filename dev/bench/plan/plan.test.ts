@@ -1,23 +1,34 @@
 import { describe, expect, it } from 'vitest';
-import { parsePlan, RESULTS_FILE, warmUpRoundsOf } from './plan.ts';
+import { estimateSeconds, parsePlan, RESULTS_FILE } from './plan.ts';
 
 const idsOf = (...args: string[]) => parsePlan(args).rows.map(({ id }) => id);
 
 describe('benchmark plan', () => {
-  it('warms up the single-writer rows of both stores equally', () => {
-    const plan = parsePlan(['--only', 'go/1', '--only', 'go/64', '--only', 'lmdb/1']);
-    expect(plan.rows.map((row) => warmUpRoundsOf(row, plan))).toEqual([5, 5, 0]);
+  it('tunes both sides of every comparison or neither', () => {
+    for (const { id, ours, baselines } of parsePlan(['--all']).rows) {
+      for (const setting of ['hasLargeBatches', 'tunesGC']) {
+        const isTheirsTuned = baselines.some((contender) => setting in contender);
+        for (const contender of ours.filter(({ isReference }) => !isReference)) {
+          expect(setting in contender, `${id}: ${setting}`).toBe(isTheirsTuned);
+        }
+      }
+    }
+  });
+
+  it('plans a full run of at most 24 minutes', () => {
+    const plan = parsePlan([]);
+    expect(estimateSeconds(plan.rows, plan)).toBeLessThan(24 * 60);
   });
 
   it('saves results only for a full run or with --json', () => {
     expect(parsePlan([]).json).toBe(RESULTS_FILE);
-    expect(parsePlan(['--only', 'go']).json).toBeNull();
+    expect(parsePlan(['--only', 'write']).json).toBeNull();
     expect(parsePlan(['--quick']).json).toBeNull();
-    expect(parsePlan(['--only', 'go', '--json', 'x.json']).json).toBe('x.json');
+    expect(parsePlan(['--only', 'write', '--json', 'x.json']).json).toBe('x.json');
   });
 
   it('selects rows by ID or group, including those that need --all', () => {
-    expect(idsOf('--only', 'go/1')).toEqual(['go/1']);
+    expect(idsOf('--only', 'write/1')).toEqual(['write/1']);
     expect(idsOf('--only', 'lock')).toEqual(['lock/1', 'lock/16', 'lock/200']);
     expect(idsOf('--only', 'more/idle')).toEqual(['more/idle']);
     expect(idsOf()).not.toContain('more/idle');
@@ -26,7 +37,7 @@ describe('benchmark plan', () => {
 
   it('lists the valid rows when --only matches none', () => {
     expect(() => parsePlan(['--only', 'nothing'])).toThrow(
-      /expected one of lmdb\/1 .*got "nothing"/,
+      /expected one of write\/1 .*got "nothing"/,
     );
   });
 });

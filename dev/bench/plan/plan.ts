@@ -1,10 +1,11 @@
 import { parseArgs } from 'node:util';
+import type { Contender } from './contenders.ts';
 import { defaultRows, extraRows, type Row } from './rows.ts';
 
 /** Where a full run is saved, and the default input of `publish`. */
 export const RESULTS_FILE = 'dev/bench/results.json';
 
-const FULL = { rounds: 3, warmUpSeconds: 0.3, seconds: 2, divisor: 1 };
+const FULL = { rounds: 5, warmUpSeconds: 0.3, seconds: 3, divisor: 1 };
 const QUICK = { rounds: 1, warmUpSeconds: 0.1, seconds: 0.4, divisor: 100 };
 
 /** The duration of a closed-loop round. */
@@ -19,6 +20,8 @@ export interface Plan {
   readonly length: RoundDuration;
   readonly rows: readonly Row[];
   readonly json: string | null;
+  /** Scales down logs, states and warm-ups. */
+  readonly divisor: number;
 }
 
 function positive(name: string, given: string | number): number {
@@ -53,17 +56,50 @@ export function parsePlan(args: string[]): Plan {
     rounds: Math.ceil(positive('rounds', values.rounds ?? rounds)),
     length: { warmUpSeconds, seconds: positive('seconds', values.seconds ?? seconds) },
     json: json ?? (quick || only !== undefined ? null : RESULTS_FILE),
+    divisor,
   };
 }
 
 /** Measured rounds per contender: more for failovers, which vary widely, and fewer for long rows. */
 export function roundsOf({ kind }: Row, { rounds }: Plan): number {
-  if (kind === 'service') return 1;
-  if (kind === 'large') return Math.min(rounds, 2);
-  return kind === 'failover' ? 2 * rounds : rounds;
+  if (kind === 'service') return Math.min(rounds, 2);
+  if (kind === 'large' || kind === 'install') return Math.min(rounds, 3);
+  return kind === 'failover' ? Math.ceil(1.4 * rounds) : rounds;
 }
 
-/** Initial rounds whose results are discarded. */
-export function warmUpRoundsOf({ warmAfterSeconds = 0 }: Row, { length }: Plan): number {
-  return Math.ceil(warmAfterSeconds / (length.warmUpSeconds + length.seconds));
+/** How long a new cluster runs under load before its first round. */
+export function initialWarmUpSeconds(row: Row, { kind }: Contender, { divisor }: Plan): number {
+  if (row.kind !== 'load') return 0;
+  // Go has no JIT compiler. V8 optimizes by call count, which one client raises slowly.
+  if (kind === 'go') return 1 / divisor;
+  return (row.clients === 1 ? 10 : 2) / divisor;
+}
+
+/** Rough durations on two cores: to prepare one contender, and for one of its rounds. */
+function costSeconds(row: Row, { length, divisor }: Plan): [setup: number, round: number] {
+  const start = 1.5 + (row.hasLargeHeap ? 7 / divisor : 0);
+  switch (row.kind) {
+    case 'load':
+      return [start, length.warmUpSeconds + length.seconds + 0.2];
+    case 'service':
+      return [start, 1.1 * row.seconds];
+    case 'failover':
+      return [start, 2.5];
+    case 'large':
+      return [start + 15 / divisor, 1 + 3 / divisor];
+    default:
+      return [start + 4 / divisor, 1 + 9 / divisor];
+  }
+}
+
+/** Estimates how long `rows` take on an idle two-core machine. */
+export function estimateSeconds(rows: readonly Row[], plan: Plan): number {
+  let total = 0;
+  for (const row of rows) {
+    const [setup, round] = costSeconds(row, plan);
+    for (const contender of [...row.ours, ...row.baselines]) {
+      total += setup + initialWarmUpSeconds(row, contender, plan) + roundsOf(row, plan) * round;
+    }
+  }
+  return total;
 }

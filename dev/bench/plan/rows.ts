@@ -5,7 +5,7 @@ import {
   type ReplicaContender,
 } from './contenders.ts';
 
-/** Each of `ours` is measured once, and compared with every baseline. */
+/** Each of `ours` is compared with the fastest baseline. */
 interface Sides<T extends Contender> {
   readonly ours: readonly T[];
   readonly baselines: readonly T[];
@@ -16,9 +16,7 @@ interface Compared<T extends Contender> extends Sides<T> {
   readonly id: string;
   readonly name: string;
   /** Contenders run one at a time, because collecting an idle large heap would slow the others. */
-  readonly isSequential?: boolean;
-  /** Warm-up time under load before rounds are recorded. */
-  readonly warmAfterSeconds?: number;
+  readonly hasLargeHeap?: boolean;
 }
 
 /** Closed-loop clients: each starts an operation when its previous one completes. */
@@ -63,11 +61,8 @@ export type Row =
   | (Compared<ReplicaContender> & { readonly kind: 'large' } & LargeState)
   | (Compared<NodeContender> & NodeTask);
 
-const { node, go, tunedGo, lmdb, bolt, tunedBolt, replica, durable, inMemory } = contenders;
-const WITH_GO = { ours: [node], baselines: [go, tunedGo] };
-const WITH_BOLT = { ours: [lmdb], baselines: [bolt, tunedBolt] };
+const { node, go, lmdb, bolt, replica, durable, inMemory } = contenders;
 const WITH_ETCD = versus<Contender>(replica, contenders.etcd);
-const WARM_UP_SECONDS = 11;
 const KIB = 1024;
 const USUAL_BYTES = 256;
 const WHO = { write: 'writer', read: 'linearizable reader', lock: 'lock waiter' };
@@ -89,102 +84,86 @@ function versus<T extends Contender>(ours: T, baseline: T): Sides<T> {
   return { ours: [ours], baselines: [baseline] };
 }
 
-function walRows(divisor: number): Row[] {
-  const targeting = (target: number) => ({ ...WITH_GO, ours: [{ ...node, target }] });
-  const bothModes = { ...WITH_GO, ours: [node, { ...node, tunesGC: true, target: 1 }] };
+function batching(contender: NodeContender): NodeContender {
+  return { ...contender, hasLargeBatches: true };
+}
+
+function fullyTuned(contender: NodeContender): NodeContender {
+  return { ...batching(contender), tunesGC: true };
+}
+
+function writeRows(): Row[] {
+  const ours = [batching(lmdb), batching(node)];
+  const tuned = { ours, baselines: [bolt, batching(bolt), go, batching(go)] };
+  const crowded = {
+    ours: [...ours, { ...lmdb, isReference: true }],
+    // With this many writers, raft-wal is about four times as fast with large batches as without.
+    baselines: [bolt, batching(bolt), batching(go)],
+  };
   return [
-    { ...load('go/1', targeting(1), 'write', 1), warmAfterSeconds: WARM_UP_SECONDS / divisor },
-    load('go/64', targeting(2.2), 'write', 64),
-    load('go/1024', targeting(3.5), 'write', 1024),
-    load('go/4k', bothModes, 'write', 256, 4 * KIB),
-    load('go/64k', bothModes, 'write', 16, 64 * KIB),
+    // A single writer has nothing to batch.
+    load('write/1', { ours: [lmdb, node], baselines: [bolt, go] }, 'write', 1),
+    load('write/64', tuned, 'write', 64),
+    load('write/1024', crowded, 'write', 1024),
+    load('write/4k', tuned, 'write', 256, 4 * KIB),
+    load('write/64k', tuned, 'write', 16, 64 * KIB),
   ];
 }
 
 function largeHeapRows(divisor: number): Row[] {
   const ballast = 2_000_000 / divisor;
-  const byDefault = { ...node, ballast };
-  const optedIn = { ...byDefault, tunesGC: true };
-  const ours = [
-    { ...byDefault, target: 0.7 },
-    { ...optedIn, target: 1.5 },
-  ];
-  const baselines = WITH_GO.baselines.map((baseline) => ({ ...baseline, ballast }));
+  const customers = 1_000_000 / divisor;
+  const withBallast = {
+    ours: [fullyTuned({ ...node, ballast }), { ...node, ballast, isReference: true }],
+    baselines: [{ ...go, ballast }, fullyTuned({ ...go, ballast })],
+    hasLargeHeap: true,
+  };
   return [
     {
-      ...load('heap/4k', { ours, baselines }, 'write', 256, 4 * KIB),
+      ...load('heap/4k', withBallast, 'write', 256, 4 * KIB),
       name: '256 writers, 4 KiB, large heap',
-      isSequential: true,
     },
     {
       kind: 'install',
       id: 'heap/install',
-      name: `snapshot transfer, ${250 / divisor} MB, large heap`,
+      name: `snapshot transfer, ${250 / divisor} MB`,
       bytes: 250e6 / divisor,
-      ours: [byDefault, optedIn],
-      baselines: [{ ...go, ballast }],
-      isSequential: true,
+      ...withBallast,
     },
-  ];
-}
-
-function lmdbRows(divisor: number): Row[] {
-  const customers = 1_000_000 / divisor;
-  return [
-    {
-      ...load('lmdb/1', { ...WITH_BOLT, ours: [{ ...lmdb, target: 1.2 }] }, 'write', 1),
-      warmAfterSeconds: WARM_UP_SECONDS / divisor,
-    },
-    load('lmdb/64', WITH_BOLT, 'write', 64),
-    load('lmdb/1024', WITH_BOLT, 'write', 1024),
     {
       kind: 'service',
       id: 'service/lmdb',
-      name: 'service',
-      ours: [{ ...lmdb, customers, tunesGC: true, target: 1 }],
-      baselines: [{ ...tunedBolt, customers }],
+      name: 'service p99 latency',
+      ours: [fullyTuned({ ...lmdb, customers })],
+      baselines: [{ ...bolt, customers }, fullyTuned({ ...bolt, customers })],
       writesPerSecond: 1000,
-      seconds: Math.max(36 / divisor, 2),
-      isSequential: true,
+      seconds: Math.max(24 / divisor, 1),
+      hasLargeHeap: true,
     },
   ];
 }
 
-/** The rows in docs/reference/benchmarks.md. `divisor` scales down logs, states and warm-ups. */
+/** The rows in docs/reference/benchmarks.md. `divisor` scales down logs and states. */
 export function defaultRows(divisor: number): Row[] {
-  const entries = 300_000 / divisor;
-  const log = `${entries.toLocaleString('en')} entries`;
-  const recovery = versus<NodeContender>(node, tunedGo);
-  const maps = (target: number) => versus<ReplicaContender>({ ...durable, target }, inMemory);
+  const maps = versus<ReplicaContender>(durable, inMemory);
   return [
-    ...lmdbRows(divisor),
-    ...walRows(divisor),
+    ...writeRows(),
     ...largeHeapRows(divisor),
     {
       kind: 'failover',
       id: 'recovery/kill',
       name: 'failover after `kill -9`',
-      ...recovery,
+      ...versus<NodeContender>(lmdb, bolt),
       how: 'kill',
     },
-    { kind: 'catchUp', id: 'recovery/catch-up', name: `catch-up, ${log}`, ...recovery, entries },
-    { kind: 'restart', id: 'recovery/restart', name: `restart, ${log}`, ...recovery, entries },
     ...[1, 64].map((writers) => load(`etcd/${writers}`, WITH_ETCD, 'write', writers)),
-    load('etcd/reads', WITH_ETCD, 'read', 64),
-    ...[1, 16, 200].map((waiters) => load(`lock/${waiters}`, WITH_ETCD, 'lock', waiters)),
-    load(
-      'replica/64',
-      versus<Contender>({ ...contenders.counter, target: 0.75 }, node),
-      'write',
-      64,
-    ),
-    load('durable/64', maps(0.6), 'write', 64),
+    load('durable/64', maps, 'write', 64),
     {
       kind: 'large',
       id: 'durable/large',
-      name: `${1 / divisor} GB`,
-      ...maps(10),
-      keys: 1_000_000 / divisor,
+      name: `${250 / divisor} MB of values`,
+      ...maps,
+      keys: 250_000 / divisor,
       bytes: 1000,
     },
   ];
@@ -195,7 +174,15 @@ export function extraRows(divisor: number): Row[] {
   const sides = versus<NodeContender>(node, go);
   const alone = { act: 'write', clients: 1, bytes: USUAL_BYTES } as const;
   const bytes = Math.round(1e9 / divisor);
+  const entries = 300_000 / divisor;
+  const log = `${entries.toLocaleString('en')} entries`;
+  const recovery = { ours: [lmdb, node].map(batching), baselines: [bolt, go].map(batching) };
   return [
+    { kind: 'catchUp', id: 'more/catch-up', name: `catch-up, ${log}`, ...recovery, entries },
+    { kind: 'restart', id: 'more/restart', name: `restart, ${log}`, ...recovery, entries },
+    ...[1, 16, 200].map((waiters) => load(`lock/${waiters}`, WITH_ETCD, 'lock', waiters)),
+    load('more/etcd-reads', WITH_ETCD, 'read', 64),
+    load('more/replica', versus<Contender>(contenders.counter, node), 'write', 64),
     load('more/reads', sides, 'read', 64),
     { kind: 'cold', id: 'more/cold', name: '1 writer, new processes', ...sides, ...alone },
     { kind: 'install', id: 'more/install', name: `install, ${1 / divisor} GB`, ...sides, bytes },

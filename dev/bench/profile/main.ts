@@ -8,13 +8,13 @@ import { Program } from '../../processes/cluster/program.ts';
 import type { Runner } from '../measure/round.ts';
 import { newRunner } from '../measure/runners.ts';
 import { labelOf } from '../plan/contenders.ts';
-import { parsePlan } from '../plan/plan.ts';
+import { parsePlan, type RoundDuration } from '../plan/plan.ts';
 import { ACTIVITIES, sharesOf } from './shares.ts';
 
 const MAX_REPORT_BYTES = 2 ** 28;
 
 /** Samples all processors during one round, and returns the report of `perf`. */
-async function profileRound(runner: Runner, file: string): Promise<string> {
+async function profileRound(runner: Runner, length: RoundDuration, file: string): Promise<string> {
   // perf records while `cat` runs: from its first echo to the end of its input.
   const { child: perf, exited: ended } = new Program([
     'perf',
@@ -31,7 +31,7 @@ async function profileRound(runner: Runner, file: string): Promise<string> {
   await Promise.race([once(perf.stdout, 'data'), ended]);
   if (perf.exitCode !== null) throw new Error('perf cannot sample all processors: run as root');
   try {
-    await runner.round();
+    await runner.round(length);
   } finally {
     perf.stdin.end();
     await ended;
@@ -46,11 +46,11 @@ async function profileRows(args: string[]): Promise<void> {
   console.log(`| | ${ACTIVITIES.join(' | ')} |\n|${' --- |'.repeat(1 + ACTIVITIES.length)}`);
   const runs = rows.flatMap((row) => row.ours.map((contender) => ({ row, contender })));
   for (const [at, { row, contender }] of runs.entries()) {
-    const runner = await newRunner(row, contender, length);
+    const runner = await newRunner(row, contender);
     try {
       // In the first round, V8 still optimizes the code.
-      await runner.round();
-      const report = await profileRound(runner, path.join(directory, `${at + 1}.data`));
+      await runner.round(length);
+      const report = await profileRound(runner, length, path.join(directory, `${at + 1}.data`));
       const cells = sharesOf(report).map((share) => `${Math.round(100 * share)} %`);
       console.log(`| ${row.id}: ${labelOf(contender)} | ${cells.join(' | ')} |`);
     } finally {

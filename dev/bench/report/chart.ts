@@ -1,8 +1,16 @@
 import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
-import { usesTuneGC } from '../plan/contenders.ts';
-import { formatNumber } from './report.ts';
-import { medianOf, type Results, type RowResult, type Series } from './results.ts';
+import type { Series } from '../measure/trial.ts';
+import { contenders } from '../plan/contenders.ts';
+import { formatNumber } from './markdown.ts';
+import {
+  comparedSeries,
+  fasterConfigurations,
+  isThroughput,
+  medianOf,
+  type Results,
+  type RowResult,
+} from './results.ts';
 
 /** The subset of Plot's SVG element that is used here. */
 interface PlotElement {
@@ -12,52 +20,53 @@ interface PlotElement {
 
 // All lengths are pixels.
 const PANEL_WIDTH = 470;
-const LABEL_WIDTH = 140;
-const MAX_BAR_WIDTH = 140;
+const LABEL_WIDTH = 100;
+const MAX_BAR_WIDTH = 190;
 const BAR_HEIGHT = 15;
 const BAR_STEP = BAR_HEIGHT + 2;
 const ROW_GAP = 12;
 const MARGIN = 20;
 const TITLE_HEIGHT = 36;
 const FOOTER_HEIGHT = 66;
-const COLORS = { default: '#2f81f7', optIn: '#2da44e', go: '#8b949e' };
+const COLORS = { quorate: '#2f81f7', bolt: '#afb8c1', wal: '#6e7781' };
 /** The chart sets its own background, because the web page's theme may differ from the system's. */
 const STYLE = `<style>
   svg { background: #ffffff; color: #1f2328; }
   @media (prefers-color-scheme: dark) { svg { background: #0d1117; color: #e6edf3; } }
 </style>`;
 const COLUMNS = [
+  [{ title: 'Writes per second (higher is better)', ids: /^write\// }],
   [
-    { title: 'LMDB vs. BoltDB: writes per second', ids: /^lmdb\// },
-    { title: 'Failover time in ms (lower is better)', ids: /^recovery\/kill$/ },
+    { title: 'Failover time (lower is better)', ids: /^recovery\/kill$/ },
+    { title: 'Latency during snapshots (lower is better)', ids: /^service\// },
   ],
-  [{ title: 'WAL vs. raft-wal: writes per second', ids: /^go\/|^heap\/4k$/ }],
 ];
 
 function text(content: string, x: number, y: number, options: Plot.TextOptions = {}): Plot.Markish {
   return Plot.text([[x, y]], { text: () => content, textAnchor: 'start', ...options });
 }
 
-function barsOf({ ours, baselines }: RowResult): Series[] {
-  return [
-    ...ours,
-    ...baselines.filter(({ contender }) => contender.kind === 'go' && contender.hasLargeBatches),
-  ];
+function barsOf(row: RowResult): Series[] {
+  const ours = comparedSeries(row).filter(
+    ({ contender }) => contender.name === contenders.lmdb.name,
+  );
+  return [...ours, ...fasterConfigurations(row)];
 }
 
-function styleOf({ contender }: Series): { label: string; fill: string } {
-  if (contender.kind === 'go') return { label: 'tuned Go', fill: COLORS.go };
-  if (usesTuneGC(contender)) return { label: 'quorate + tuneGC()', fill: COLORS.optIn };
-  return { label: 'quorate', fill: COLORS.default };
+function colorOf({ contender }: Series): string {
+  if (contender.kind !== 'go') return COLORS.quorate;
+  return contender.store === 'boltdb' ? COLORS.bolt : COLORS.wal;
 }
 
 /** A row's name and bars. The longest bar has the same length in every row. */
 function drawRow(row: RowResult, left: number, top: number): Plot.Markish[] {
   const bars = barsOf(row).map((series) => ({
-    ...styleOf(series),
-    value: medianOf(series, 'value'),
+    fill: colorOf(series),
+    label: series.contender.name,
+    value: medianOf(series),
   }));
   const highest = Math.max(...bars.map(({ value }) => value));
+  const unit = isThroughput(row) ? '' : ' ms';
   const x1 = left + LABEL_WIDTH;
   const marks = bars.flatMap(({ label, fill, value }, position) => {
     const x2 = x1 + (MAX_BAR_WIDTH * value) / highest;
@@ -65,17 +74,22 @@ function drawRow(row: RowResult, left: number, top: number): Plot.Markish[] {
     const box = { x1, x2, y1, y2: y1 + BAR_HEIGHT };
     return [
       Plot.rect([box], { x1: 'x1', x2: 'x2', y1: 'y1', y2: 'y2', fill }),
-      text(`${formatNumber(value)} ${label}`, x2 + 5, y1 + BAR_HEIGHT / 2, { fontSize: 12 }),
+      text(`${formatNumber(value)}${unit}  ${label}`, x2 + 5, y1 + BAR_HEIGHT / 2, {
+        fontSize: 12,
+      }),
     ];
   });
   const middle = top + (bars.length * BAR_STEP) / 2;
   return [
-    text(row.name.replaceAll('`', ''), left, middle, { fontSize: 13, lineWidth: 10 }),
+    text(row.name.replaceAll('`', '').replace(', ', ',\n'), left, middle, {
+      fontSize: 13,
+      lineWidth: 7,
+    }),
     ...marks,
   ];
 }
 
-/** Draws throughput and failover time against tuned Go, as SVG. */
+/** Draws LMDB against Go's faster configurations, as SVG. */
 export function renderChart({ rows, machine }: Results): string {
   const marks: Plot.Markish[] = [];
   let height = 0;
@@ -95,7 +109,7 @@ export function renderChart({ rows, machine }: Results): string {
   const width = PANEL_WIDTH * COLUMNS.length + MARGIN;
   const footer = [
     `Each row has its own scale. Three servers on ${machine.cores} cores, every write synced, Node ${machine.node}.`,
-    'Tuned Go is hashicorp/raft with MaxAppendEntries 1024 and BatchApplyCh. Both sides use the default timeouts.',
+    'Go is hashicorp/raft, with default or tuned settings, whichever is faster. Where Go is tuned, so is quorate.',
     'quorate detects a crashed leader from its closed connections. In a network partition, both wait for the timeout.',
   ];
   const font = { fontSize: 12, lineHeight: 1.4 };

@@ -2,13 +2,16 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { RESULTS_FILE } from '../plan/plan.ts';
 import { defaultRows } from '../plan/rows.ts';
 import { renderChart } from './chart.ts';
-import { formatEnvironment, formatTables, formatTargets } from './report.ts';
+import { formatTables } from './report.ts';
 import type { Results } from './results.ts';
+import { formatReadmeSummary, formatSummary, formatTuningEffects } from './summary.ts';
+import { formatTargets } from './targets.ts';
 
 const CHART = 'images/performance.svg';
-const CAPTION = 'Write throughput and failover time of quorate and tuned hashicorp/raft';
+const CAPTION = 'Throughput, failover time and service latency of quorate and hashicorp/raft';
+const PAGE = 'docs/reference/benchmarks.md';
 
-type Section = 'chart' | 'tables' | 'targets';
+type Section = 'chart' | 'tables' | 'tuning' | 'targets';
 
 /** Replaces the text between a section's markers. @throws Error if they are missing */
 export function replaceSection(page: string, part: Section, text: string): string {
@@ -32,12 +35,17 @@ export async function run([file = RESULTS_FILE]: string[]): Promise<void> {
     const ids = missing.map(({ id }) => id).join(', ');
     throw new Error(`${file} has no results for ${ids}; publish only complete runs`);
   }
-  const tables = `${formatTables(results.rows)}\n\n${formatEnvironment(results)}`;
+  const { rows } = results;
   await writeFile(`docs/${CHART}`, renderChart(results));
-  await rewrite('README.md', 'chart', `![${CAPTION}](docs/${CHART})`);
-  await rewrite('docs/reference/benchmarks.md', 'chart', `![${CAPTION}](../${CHART})`);
-  await rewrite('docs/reference/benchmarks.md', 'tables', tables);
-  await rewrite('docs/maintainers/performance.md', 'targets', formatTargets(results.rows));
+  await rewrite(
+    'README.md',
+    'chart',
+    `![${CAPTION}](docs/${CHART})\n\n${formatReadmeSummary(rows)}`,
+  );
+  await rewrite(PAGE, 'chart', `${formatSummary(rows)}\n\n![${CAPTION}](../${CHART})`);
+  await rewrite(PAGE, 'tables', formatTables(results));
+  await rewrite(PAGE, 'tuning', formatTuningEffects(rows));
+  await rewrite('docs/maintainers/performance.md', 'targets', formatTargets(rows));
   console.log(
     `updated README.md, docs/reference/benchmarks.md and docs/maintainers/performance.md from ${file}`,
   );

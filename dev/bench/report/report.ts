@@ -1,142 +1,159 @@
-import { labelOf, usesTuneGC } from '../plan/contenders.ts';
-import { median } from '../statistics.ts';
+import type { Series } from '../measure/trial.ts';
+import { labelOf, settingsOf } from '../plan/contenders.ts';
+import { formatNumber, formatRange, formatRatio, formatTable, wrap } from './markdown.ts';
 import {
-  type Metric,
+  comparedSeries,
+  type Field,
+  fasterConfigurations,
+  fastestBaseline,
+  isThroughput,
   medianOf,
-  metricsOf,
   type Results,
   type RowResult,
   ratioOf,
-  type Series,
+  valuesOf,
 } from './results.ts';
 
-/** Formats a number to `digits` significant digits. */
-export function formatNumber(value: number, digits = 3): string {
-  return value.toLocaleString('en', { maximumSignificantDigits: digits });
+type Column = readonly [title: string, field: Field];
+
+/** The page's sections. Each table lists the rows whose IDs match. */
+const SECTIONS = [
+  {
+    title: 'Write throughput and latency',
+    ids: /^write\//,
+    caption:
+      "Three Raft nodes, with the writers in the leader's process. Each Go store is shown in its faster configuration.",
+  },
+  {
+    title: 'Large heap',
+    ids: /^heap\/4k$/,
+    caption: 'Every process, in both languages, holds two million additional live objects.',
+  },
+  {
+    title: 'Snapshot transfer',
+    ids: /^heap\/install$/,
+    caption: 'An empty server joins and receives a snapshot. Every process has the large heap.',
+  },
+  {
+    title: 'Service latency',
+    ids: /^service\//,
+    caption:
+      'A state machine with a million records receives 1,000 writes per second while each server takes one snapshot per round. A pause counts against every write that it delays.',
+  },
+  {
+    title: 'Failover',
+    ids: /^recovery\//,
+    caption: 'The longest wait for a write when the leader is killed, with default timeouts.',
+  },
+  {
+    title: 'Replica and etcd',
+    ids: /^etcd\//,
+    caption:
+      'Three replicas with a `replicatedMap`, and three etcd servers. **quorate is called in-process and etcd over gRPC, so this table favors quorate.**',
+  },
+  {
+    title: '`durableMap` and `replicatedMap`',
+    ids: /^durable\//,
+    caption:
+      'The [experimental](versioning.md#stability-tiers) on-disk map and the in-memory map: writes to three replicas, and a single replica with a large state.',
+  },
+];
+
+/** The first column is the one that the ratio compares. */
+function columnsOf(row: RowResult): Column[] {
+  if (isThroughput(row)) {
+    return [
+      ['Operations/s', 'value'],
+      ['CPU per operation, µs', 'cpuMicroseconds'],
+      ['p99, ms', 'p99Ms'],
+    ];
+  }
+  if (row.kind === 'large') {
+    return [
+      ['Startup, ms', 'value'],
+      ['Checkpoint or snapshot, ms', 'snapshotMs'],
+      ['Heap, MB', 'heapMB'],
+    ];
+  }
+  if (row.kind === 'service') {
+    return [
+      ['p99, ms', 'value'],
+      ['p50, ms', 'p50Ms'],
+      ['p99.9, ms', 'p999Ms'],
+      ['Peak RSS, MB', 'peakMB'],
+      ['Failed writes', 'failedWrites'],
+      ['Snapshots under load', 'snapshots'],
+    ];
+  }
+  return [[row.kind === 'idle' ? 'RSS, MB' : 'Time, ms', 'value']];
 }
 
-/** Formats a Markdown table row. */
-function tableRow(cells: readonly string[]): string {
-  return `| ${cells.join(' | ')} |`;
-}
-
-/** Formats a Markdown table's header and separator rows. */
-function tableHead(cells: readonly string[]): string[] {
-  return [tableRow(cells), `|${'---|'.repeat(cells.length)}`];
-}
-
-function valueCell({ field, unit }: Metric, series: Series): string {
-  const value = formatNumber(medianOf(series, field));
-  if (unit === undefined) return value;
-  if (unit !== '/s') return `${value} ${unit}`;
-  return `${value}/s (${formatNumber(medianOf(series, 'p50Ms'), 2)}, ${formatNumber(medianOf(series, 'p99Ms'), 2)})`;
-}
-
-function ratioCell(metric: Metric, ours: Series, baseline: Series): string {
-  if (metric.unit === undefined) return '';
-  const { low, middle, high } = ratioOf(metric, ours, baseline);
-  const range =
-    ours.samples.length > 1 ? ` (${formatNumber(low, 2)}–${formatNumber(high, 2)})` : '';
-  return `**${formatNumber(middle)}**${range}`;
-}
-
-function tuneGCCell({ contender }: Series): string {
-  return usesTuneGC(contender) ? 'yes' : 'no';
-}
-
-function formatMetricRows(row: RowResult): string[] {
-  return row.ours.flatMap((ours) =>
-    metricsOf(row, ours).map((metric) => {
-      const comparisons = row.baselines.flatMap((baseline) => [
-        valueCell(metric, baseline),
-        ratioCell(metric, ours, baseline),
-      ]);
-      return tableRow([metric.name, tuneGCCell(ours), valueCell(metric, ours), ...comparisons]);
-    }),
+function valueCell(series: Series, field: Field): string {
+  const values = valuesOf(series, field);
+  if (values.length === 0) return 'no result';
+  return (
+    formatNumber(medianOf(series, field)) + formatRange(Math.min(...values), Math.max(...values))
   );
 }
 
-function formatHeader({ ours, baselines }: RowResult): string {
-  const comparisons = baselines.flatMap(({ contender }) => [contender.name, 'ratio']);
-  return tableHead(['', '`tuneGC()`', ours[0]?.contender.name ?? '', ...comparisons]).join('\n');
+function ratioCell(row: RowResult, series: Series): string {
+  const baseline = fastestBaseline(row);
+  if (series === baseline) return 'baseline';
+  if (baseline === undefined || !comparedSeries(row).includes(series)) return '';
+  return formatRatio(ratioOf(row, series, baseline));
 }
 
-function formatRetriedRounds(rows: readonly RowResult[]): string {
+function headOf(row: RowResult): string[] {
+  const titles = columnsOf(row).map(([title]) => title);
+  const elections = row.hasLargeHeap ? ['Elections'] : [];
+  return ['Workload', 'System', 'Settings', ...titles.toSpliced(1, 0, 'Ratio'), ...elections];
+}
+
+function linesOf(row: RowResult, baselines: readonly Series[]): string[][] {
+  return [...row.ours, ...baselines].map((series, at) => [
+    at === 0 ? row.name : '',
+    series.contender.name,
+    settingsOf(series.contender),
+    ...columnsOf(row)
+      .map(([, field]) => valueCell(series, field))
+      .toSpliced(1, 0, ratioCell(row, series)),
+    ...(row.hasLargeHeap ? [String(series.elections ?? 'no result')] : []),
+  ]);
+}
+
+/** Formats every contender of one row as a Markdown table. */
+export function formatRow(row: RowResult): string {
+  return formatTable(headOf(row), linesOf(row, row.baselines));
+}
+
+/** Formats one table for each set of columns. */
+function formatSectionTables(rows: readonly RowResult[]): string[] {
+  const tables = new Map<string, { head: string[]; lines: string[][] }>();
+  for (const row of rows) {
+    const head = headOf(row);
+    const table = tables.get(head.join()) ?? { head, lines: [] };
+    // With a large heap, a slower configuration is still listed for its elections and memory.
+    table.lines.push(...linesOf(row, row.hasLargeHeap ? row.baselines : fasterConfigurations(row)));
+    tables.set(head.join(), table);
+  }
+  return [...tables.values()].map(({ head, lines }) => formatTable(head, lines));
+}
+
+/** Lists the rounds that failed. */
+export function formatFailures(rows: readonly RowResult[]): string {
   const lines = rows.flatMap(({ name, ours, baselines }) =>
     [...ours, ...baselines]
       .filter(({ failures }) => failures.length > 0)
-      .map(({ contender, failures }) =>
-        tableRow([
-          name,
-          labelOf(contender),
-          `${failures.length}`,
-          [...new Set(failures)].join('; '),
-        ]),
-      ),
+      .map(({ contender, failures }) => [
+        name,
+        labelOf(contender),
+        `${failures.length}`,
+        [...new Set(failures)].join('; '),
+      ]),
   );
-  if (lines.length === 0) return 'No round failed or was repeated.';
-  const head = tableHead(['', 'contender', 'failed rounds', 'cause']);
-  return [
-    'These rounds failed and were repeated. The figures above exclude them.',
-    '',
-    ...head,
-    ...lines,
-  ].join('\n');
-}
-
-/** Formats one Markdown table per set of contenders, followed by the retried rounds. */
-export function formatTables(rows: readonly RowResult[]): string {
-  const tables = [...new Set(rows.map(formatHeader))].map((head) =>
-    [head, ...rows.filter((row) => formatHeader(row) === head).flatMap(formatMetricRows)].join(
-      '\n',
-    ),
-  );
-  return [...tables, formatRetriedRounds(rows)].join('\n\n');
-}
-
-/** The baseline, result and target of a metric; `null` if it has no target. */
-function targetCells(metric: Metric, ours: Series, baseline: Series | undefined): string[] | null {
-  const { minRatio, maxValue, field } = metric;
-  const mark = (isMet: boolean) => (isMet ? '' : ', **missed**');
-  if (maxValue !== undefined) {
-    return ['', valueCell(metric, ours), `≤ ${maxValue}${mark(medianOf(ours, field) <= maxValue)}`];
-  }
-  if (minRatio === undefined || baseline === undefined) return null;
-  const isMet = ratioOf(metric, ours, baseline).middle >= minRatio;
-  return [
-    baseline.contender.name,
-    ratioCell(metric, ours, baseline),
-    `≥ ${minRatio}${mark(isMet)}`,
-  ];
-}
-
-/** A Markdown table of all targets, with the missed ones marked. */
-export function formatTargets(rows: readonly RowResult[]): string {
-  const lines = rows.flatMap((row) =>
-    row.ours.flatMap((ours) =>
-      metricsOf(row, ours).flatMap((metric) => {
-        const cells = targetCells(metric, ours, row.baselines[0]);
-        return cells === null
-          ? []
-          : tableRow([`\`${row.id}\``, metric.name, tuneGCCell(ours), ...cells]);
-      }),
-    ),
-  );
-  return [...tableHead(['row', '', '`tuneGC()`', 'baseline', 'result', 'target']), ...lines].join(
-    '\n',
-  );
-}
-
-/** A row's results, and each process's CPU time per operation. */
-export function formatProgress(row: RowResult): string {
-  const costs = [...row.ours, ...row.baselines].flatMap(({ contender, samples }) => {
-    const rounds = samples.map(({ cpuMicroseconds = [] }) => cpuMicroseconds);
-    const times = rounds[0]?.map((_, at) => median(rounds.map((each) => each[at] ?? Number.NaN)));
-    if (times === undefined || times.length === 0) return [];
-    const sum = times.map((time) => formatNumber(time)).join(' + ');
-    return [`${labelOf(contender)}: ${sum} µs of CPU time, leader first`];
-  });
-  return [...formatMetricRows(row), ...costs].map((line) => `  ${line}`).join('\n');
+  if (lines.length === 0) return 'No round failed.';
+  const table = formatTable(['Workload', 'System', 'Failed rounds', 'Cause'], lines);
+  return `These rounds failed. Only the election counts include them.\n\n${table}`;
 }
 
 /** Formats a run's command, versions and hardware as Markdown. */
@@ -148,4 +165,18 @@ export function formatEnvironment({ date, command, machine, etcd }: Results): st
     `All processes share ${cores} cores of ${cpu} and ${memoryGiB} GiB, on ${system}.`,
     `An fsync of 4 KiB takes ${formatNumber(fsyncMs, 2)} ms.`,
   ].join('\n');
+}
+
+/** Formats the captioned tables of the benchmark page. */
+export function formatTables(results: Results): string {
+  return [
+    ...SECTIONS.flatMap(({ title, ids, caption }) => [
+      `### ${title}`,
+      wrap(caption),
+      ...formatSectionTables(results.rows.filter(({ id }) => ids.test(id))),
+    ]),
+    '### Test environment',
+    formatEnvironment(results),
+    formatFailures(results.rows),
+  ].join('\n\n');
 }

@@ -1,19 +1,11 @@
 import type { Machine } from '../measure/machine.ts';
 import type { Sample } from '../measure/round.ts';
-import type { Contender } from '../plan/contenders.ts';
+import type { Series } from '../measure/trial.ts';
 import type { Row } from '../plan/rows.ts';
 import { type Interval, median, ratioOfMedians } from '../statistics.ts';
 
-/** One contender's samples for one benchmark. */
-export interface Series {
-  readonly contender: Contender;
-  readonly samples: Sample[];
-  /** The error of each round that had to be repeated. */
-  readonly failures: string[];
-}
-
 /** The measurements of a row. */
-export interface RowResult extends Pick<Row, 'id' | 'name' | 'kind'> {
+export interface RowResult extends Pick<Row, 'id' | 'name' | 'kind' | 'hasLargeHeap'> {
   readonly ours: readonly Series[];
   readonly baselines: readonly Series[];
 }
@@ -36,55 +28,54 @@ export function serialize({ rows, ...header }: Results): string {
   return `${JSON.stringify(header, round).slice(0, -1)},"rows":[\n${lines.join(',\n')}\n]}\n`;
 }
 
-type Field = Exclude<keyof Sample, 'cpuMicroseconds'>;
+/** A measured quantity. */
+export type Field = keyof Sample;
 
-/** One line of a table. */
-export interface Metric {
-  readonly name: string;
-  readonly field: Field;
-  /** Higher is better for `/s`, and lower for `ms` and `MB`. Counts have no unit and no ratio. */
-  readonly unit?: '/s' | 'ms' | 'MB';
-  /** Targets: the lowest ratio to the first baseline, or the highest value. */
-  readonly minRatio?: number | undefined;
-  readonly maxValue?: number;
-}
-
-function valuesOf({ samples }: Series, field: Field): number[] {
-  return samples.map((sample) => sample[field] ?? Number.NaN);
+/** A field's value in each round. CPU time is summed over the processes. */
+export function valuesOf({ samples }: Series, field: Field): number[] {
+  return samples.map((sample) =>
+    [sample[field] ?? Number.NaN].flat().reduce((sum, value) => sum + value, 0),
+  );
 }
 
 /** The median of a field over the rounds; NaN if they lack it. */
-export function medianOf(series: Series, field: Field): number {
+export function medianOf(series: Series, field: Field = 'value'): number {
   return median(valuesOf(series, field));
 }
 
+/** Whether a row's `value` is a rate. For every other quantity, lower is better. */
+export function isThroughput({ kind }: RowResult): boolean {
+  return kind === 'load' || kind === 'cold';
+}
+
 /** Compares two contenders. Above 1, `ours` is better. */
-export function ratioOf({ field, unit }: Metric, ours: Series, baseline: Series): Interval {
-  return unit === '/s'
+export function ratioOf(
+  row: RowResult,
+  ours: Series,
+  baseline: Series,
+  field: Field = 'value',
+): Interval {
+  return field === 'value' && isThroughput(row)
     ? ratioOfMedians(valuesOf(ours, field), valuesOf(baseline, field))
     : ratioOfMedians(valuesOf(baseline, field), valuesOf(ours, field));
 }
 
-/** The metrics that a row reports for one of our contenders. */
-export function metricsOf({ kind, name }: RowResult, { contender }: Series): Metric[] {
-  const main: Metric = { name, field: 'value', unit: 'ms', minRatio: contender.target };
-  if (kind === 'load' || kind === 'cold') return [{ ...main, unit: '/s' }];
-  if (kind === 'idle') return [{ ...main, unit: 'MB' }];
-  if (kind === 'large') {
-    return [
-      { ...main, name: `${name}: start` },
-      { name: `${name}: checkpoint or snapshot`, field: 'snapshotMs', unit: 'ms', minRatio: 100 },
-      { name: `${name}: heap`, field: 'heapMB', unit: 'MB', maxValue: 100 },
-    ];
-  }
-  if (kind !== 'service') return [main];
-  return [
-    { name: `${name}: p50 latency`, field: 'p50Ms', unit: 'ms' },
-    { ...main, name: `${name}: p99 latency` },
-    { name: `${name}: p99.9 latency`, field: 'p999Ms', unit: 'ms' },
-    { name: `${name}: peak RSS`, field: 'peakMB', unit: 'MB' },
-    { name: `${name}: elections`, field: 'elections', maxValue: 0 },
-    { name: `${name}: failed writes`, field: 'failedWrites', maxValue: 0 },
-    { name: `${name}: completed snapshots`, field: 'snapshots' },
-  ];
+/** The baseline with the best median, optionally among those with the given name. */
+export function fastestBaseline(row: RowResult, name?: string): Series | undefined {
+  const sign = isThroughput(row) ? -1 : 1;
+  return row.baselines
+    .filter(({ samples }) => samples.length > 0)
+    .filter(({ contender }) => name === undefined || contender.name === name)
+    .sort((a, b) => sign * (medianOf(a) - medianOf(b)))[0];
+}
+
+/** The faster configuration of each baseline system, such as Go with BoltDB. */
+export function fasterConfigurations(row: RowResult): Series[] {
+  const names = new Set(row.baselines.map(({ contender }) => contender.name));
+  return [...names].flatMap((name) => fastestBaseline(row, name) ?? []);
+}
+
+/** Our contenders that have a result and are compared with the baselines. */
+export function comparedSeries({ ours }: RowResult): Series[] {
+  return ours.filter(({ contender, samples }) => !contender.isReference && samples.length > 0);
 }

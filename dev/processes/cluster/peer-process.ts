@@ -45,8 +45,8 @@ export class PeerProcess extends Program {
   #nextID = 0;
   #partialLine = '';
 
-  constructor(command: readonly string[]) {
-    super(command);
+  constructor(command: readonly string[], env?: NodeJS.ProcessEnv) {
+    super(command, env);
     void this.exited.then(() => this.#rejectAll());
   }
 

@@ -29,6 +29,8 @@ export interface NodeSpec {
   readonly config?: object;
   readonly transport?: object;
   readonly args?: readonly string[];
+  /** The process's whole environment. By default, it inherits this process's. */
+  readonly env?: NodeJS.ProcessEnv;
   /** Runs the server as a replica, with the replica defaults. */
   readonly replica?: ReplicaSettings;
   /** Arguments to `node` that run a custom script instead of the test peer. */
@@ -138,7 +140,7 @@ export class ProcessCluster implements AsyncDisposable {
   /** Starts a node on its existing data and, unless it is a script, waits until it is ready. */
   async start(id: string, extra: readonly string[] = []): Promise<PeerProcess> {
     const node = this.node(id);
-    const peer = new PeerProcess([...this.#commandLine(node), ...extra]);
+    const peer = new PeerProcess([...this.#commandLine(node), ...extra], node.spec.env);
     node.process = peer;
     this.processes.push(peer);
     if (node.spec.script === undefined) await peer.ready();

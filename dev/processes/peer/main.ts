@@ -11,6 +11,7 @@ import { startNode } from './node.ts';
 import { observe, watchLeadership } from './observe.ts';
 import { ops } from './ops.ts';
 import { type PeerOptions, parseJSONObject, parseOptions } from './options.ts';
+import { logPauses } from './pauses.ts';
 import { Request, type Service } from './request.ts';
 
 /** Parses a request line. If it is invalid, prints an error response and returns `null`. */
@@ -59,6 +60,7 @@ try {
   const options = parseOptions(process.argv.slice(2));
   prepareHeap(options);
   const node = await start(options);
+  if (options.ballast > 0 || options.customers > 0) logPauses();
   process.once('SIGTERM', () => {
     void node.close().finally(() => process.exit(0));
   });

@@ -1,0 +1,120 @@
+// Every statement about who is faster is derived from the results, so that it cannot go stale.
+import type { Series } from '../measure/trial.ts';
+import { contenders } from '../plan/contenders.ts';
+import { formatList, formatNumber, wrap } from './markdown.ts';
+import {
+  comparedSeries,
+  type Field,
+  fastestBaseline,
+  medianOf,
+  type RowResult,
+  ratioOf,
+} from './results.ts';
+
+/** Medians within this factor of each other count as a tie. */
+const TIE = 1.05;
+const { lmdb, node, bolt, go } = contenders;
+
+interface Comparison {
+  readonly row: RowResult;
+  readonly ours: Series;
+  readonly baseline: Series;
+  readonly ratio: number;
+}
+
+/** Compares one of our stores with Go, in the rows whose IDs match. */
+function compare(
+  rows: readonly RowResult[],
+  ids: RegExp,
+  name?: string,
+  other?: string,
+): Comparison[] {
+  return rows
+    .filter(({ id }) => ids.test(id))
+    .flatMap((row) => {
+      const baseline = fastestBaseline(row, other);
+      if (baseline?.contender.kind !== 'go') return [];
+      return comparedSeries(row)
+        .filter(({ contender }) => name === undefined || contender.name === name)
+        .map((ours) => ({ row, ours, baseline, ratio: ratioOf(row, ours, baseline).middle }));
+    });
+}
+
+const times = (ratio: number): string => `${formatNumber(ratio, 2)}×`;
+
+function span(comparisons: readonly Comparison[]): string {
+  const ratios = comparisons.map(({ ratio }) => ratio);
+  return `${formatNumber(Math.min(...ratios), 2)} to ${formatNumber(Math.max(...ratios), 2)} times`;
+}
+
+function versus({ ours, baseline }: Comparison, unit: string, field?: Field): string {
+  const [a, b] = [ours, baseline].map((series) => formatNumber(medianOf(series, field)));
+  return `${a} ${unit} (Go: ${b} ${unit})`;
+}
+
+function headlines(rows: readonly RowResult[]): string[] {
+  const [withBolt, withWAL] = [bolt, go].map(({ name }) =>
+    span(compare(rows, /^write\//, lmdb.name, name)),
+  );
+  return [
+    `Depending on the workload, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, and ${withWAL} that of hashicorp/raft with raft-wal.`,
+    ...compare(rows, /^recovery\/kill$/).map(
+      (each) => `Failover after a crash takes ${versus(each, 'ms')}.`,
+    ),
+    ...compare(rows, /^service\//).map(
+      (each) => `A service with a million records has a p99 latency of ${versus(each, 'ms')}.`,
+    ),
+  ];
+}
+
+/** Names the workloads in which Go's fastest configuration wins, with its factor. */
+function losses(comparisons: readonly Comparison[]): string[] {
+  return comparisons
+    .filter(({ ratio }) => ratio < 1 / TIE)
+    .map(({ row, ratio }) => `${row.name} (${times(1 / ratio)})`);
+}
+
+/** The paragraph under the README's chart. */
+export function formatReadmeSummary(rows: readonly RowResult[]): string {
+  const lost = losses([...compare(rows, /./, lmdb.name), ...compare(rows, /^heap\//)]);
+  const verdict =
+    lost.length === 0 ? [] : [`Go is faster in these workloads: ${formatList(lost)}.`];
+  const caveat =
+    'All three servers share one machine, so a real network or a slower disk will change the ratios.';
+  return wrap([...headlines(rows), ...verdict, caveat].join(' '));
+}
+
+/** The summary at the top of the benchmark page. */
+export function formatSummary(rows: readonly RowResult[]): string {
+  const verdicts = [
+    { name: lmdb.name, store: 'LMDB' },
+    { name: node.name, store: 'the WAL' },
+  ].map(({ name, store }) => {
+    const lost = losses(compare(rows, /./, name));
+    return lost.length === 0
+      ? `No Go configuration is more than 5% faster than quorate with ${store}.`
+      : `**Go is faster** than quorate with ${store} in these workloads: ${formatList(lost)}.`;
+  });
+  const memory = compare(rows, /^service\//).map(
+    (each) => `The service's peak memory usage is ${versus(each, 'MB', 'peakMB')}.`,
+  );
+  return [...headlines(rows), ...memory, ...verdicts].map((line) => wrap(`- ${line}`)).join('\n');
+}
+
+/** Compares each tuned contender with the same store at its defaults. */
+export function formatTuningEffects(rows: readonly RowResult[]): string {
+  const lines = rows.flatMap((row) =>
+    row.ours
+      .filter(({ contender, samples }) => contender.isReference && samples.length > 0)
+      .flatMap((plain) =>
+        comparedSeries(row)
+          .filter(({ contender }) => contender.name === plain.contender.name)
+          .map((tuned) => {
+            const settings = row.hasLargeHeap ? 'large batches and `tuneGC()`' : 'large batches';
+            const factor = times(ratioOf(row, tuned, plain).middle);
+            return wrap(`- With ${settings}: ${factor} the default speed (${row.name}).`);
+          }),
+      ),
+  );
+  return lines.join('\n');
+}

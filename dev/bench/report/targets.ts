@@ -1,0 +1,82 @@
+import { contenders } from '../plan/contenders.ts';
+import { formatNumber, formatRatio, formatTable } from './markdown.ts';
+import {
+  comparedSeries,
+  type Field,
+  fastestBaseline,
+  medianOf,
+  type RowResult,
+  ratioOf,
+} from './results.ts';
+
+const { lmdb, node, bolt, go, durable, inMemory } = contenders;
+
+/** The lowest acceptable ratio to the baseline's faster configuration. */
+const MIN_RATIOS: readonly (readonly [
+  id: string,
+  ours: string,
+  baseline: string,
+  min: number,
+  field?: Field,
+])[] = [
+  ['write/1', lmdb.name, bolt.name, 1.2],
+  ['write/1', node.name, go.name, 1],
+  ['write/64', node.name, go.name, 2.2],
+  ['write/1024', lmdb.name, bolt.name, 2.5],
+  ['write/1024', lmdb.name, go.name, 1],
+  ['write/1024', node.name, go.name, 1],
+  ['write/4k', node.name, go.name, 1],
+  ['write/64k', node.name, go.name, 1],
+  ['heap/4k', node.name, go.name, 1.5],
+  ['service/lmdb', lmdb.name, bolt.name, 1],
+  ['durable/64', durable.name, inMemory.name, 0.6],
+  // The baseline's times grow with the state, so these correspond to 10 and 100 at 1 GB.
+  ['durable/large', durable.name, inMemory.name, 2.5],
+  ['durable/large', durable.name, inMemory.name, 25, 'snapshotMs'],
+];
+
+/** The highest acceptable median. */
+const MAX_VALUES: readonly (readonly [id: string, field: Field, max: number])[] = [
+  ['service/lmdb', 'failedWrites', 0],
+  ['durable/large', 'heapMB', 100],
+];
+
+const mark = (isMet: boolean): string => (isMet ? '' : ', **missed**');
+
+function linesOf(row: RowResult): string[][] {
+  const label = (field = 'value') => `\`${row.id}\`${field === 'value' ? '' : `, ${field}`}`;
+  const ratios = MIN_RATIOS.filter(([id]) => id === row.id).map(([, name, other, min, field]) => {
+    const ours = comparedSeries(row).find(({ contender }) => contender.name === name);
+    const baseline = fastestBaseline(row, other);
+    const ratio = ours && baseline && ratioOf(row, ours, baseline, field);
+    const result = ratio ? formatRatio(ratio) : 'no result';
+    return [label(field), name, other, result, `≥ ${min}${mark((ratio?.middle ?? 0) >= min)}`];
+  });
+  const values = MAX_VALUES.filter(([id]) => id === row.id).flatMap(([, field, max]) =>
+    row.ours.map((ours) => {
+      const value = medianOf(ours, field);
+      return [
+        label(field),
+        ours.contender.name,
+        '',
+        formatNumber(value),
+        `≤ ${max}${mark(value <= max)}`,
+      ];
+    }),
+  );
+  if (!row.hasLargeHeap) return [...ratios, ...values];
+  const count = row.ours.reduce((sum, { elections = Number.NaN }) => sum + elections, 0);
+  return [
+    ...ratios,
+    ...values,
+    [label('elections'), 'quorate', '', `${count}`, `0${mark(count === 0)}`],
+  ];
+}
+
+/** A Markdown table of all targets, with the missed ones marked. */
+export function formatTargets(rows: readonly RowResult[]): string {
+  return formatTable(
+    ['Benchmark', 'System', 'Baseline', 'Result', 'Target'],
+    rows.flatMap(linesOf),
+  );
+}
