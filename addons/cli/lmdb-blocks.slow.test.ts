@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { unpackTar } from 'modern-tar/fs';
-import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, type TestContext } from 'vitest';
 import { quorateWithInput } from '../../dev/fixtures/admin/admin-cluster.ts';
 import { fingerprint } from '../../dev/fixtures/fingerprint.ts';
 import { GENEROUS_MS, temporaryDirectory, until } from '../../dev/fixtures/real-world.ts';
@@ -207,12 +207,20 @@ it('omits the compacted part of a block', async () => {
   expect(await readEntries()).toEqual({ found: indexes(14, 40), errors: [] });
 });
 
+async function unpack({ skip }: TestContext, archive: string): Promise<void> {
+  skip(endianness() !== 'LE', 'needs a little-endian machine');
+  await pipeline(createReadStream(join(ROOT, archive)), createGunzip(), unpackTar(data));
+}
+
+// The fixture is the result of `write({ snapshot: 25, compacted: 13 })`. Never rewrite it.
+it('starts on a directory recorded in the block format', async (context) => {
+  await unpack(context, 'dev/release/directories/quorate-lmdb-3.tar.gz');
+  expect(await readEntries()).toEqual({ found: indexes(14, 40), errors: [] });
+  expect((await startLeader()).applied).toEqual(indexes(1, 40));
+});
+
 describe('data written by 1.0.0-rc.2', () => {
-  beforeEach(async ({ skip }) => {
-    skip(endianness() !== 'LE', 'needs a little-endian machine');
-    const archive = join(ROOT, RELEASES, '1.0.0-rc.2', 'lmdb.tar.gz');
-    await pipeline(createReadStream(archive), createGunzip(), unpackTar(data));
-  });
+  beforeEach((context) => unpack(context, `${RELEASES}/1.0.0-rc.2/lmdb.tar.gz`));
 
   it.each(['verify', 'log', 'backup'])('is not changed by quorate %s', async (subcommand) => {
     const before = await fingerprint(data);
