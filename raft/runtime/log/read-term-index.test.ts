@@ -129,3 +129,13 @@ describe('startup with a corrupt entry in a log of entries 1 to 4 in term 1, and
     expect([await store.firstIndex(), await store.lastIndex()]).toEqual([1, 6]);
   });
 });
+
+it('starts with a corrupt entry before the gap that a user restore leaves', async () => {
+  const { store } = storeOf(1, [3, 2], { at: 3, size: 1 });
+  store.onRead = (index) => {
+    if (index === 1) throw new RaftError('ERR_STORE_CORRUPT', 'corrupt on disk');
+  };
+  const terms = await readTermsAtStartup(store, { index: 4, term: 3 }, silentLogger);
+  expect(terms.runs).toEqual([{ first: 5, last: 6, term: 3 }]);
+  expect([await store.firstIndex(), await store.lastIndex()]).toEqual([5, 6]);
+});

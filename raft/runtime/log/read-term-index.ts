@@ -8,6 +8,15 @@ import type { SnapshotEnd } from '../../ports/stable.ts';
 /** The term of a stored entry, undefined when there is none. */
 type ReadTerm = (index: number) => Promise<number | undefined>;
 
+async function readTerm(logs: LogStore, index: number): Promise<number | undefined> {
+  try {
+    return (await logs.getLog(index)).term;
+  } catch (error) {
+    if (error === ErrLogNotFound) return undefined;
+    throw error;
+  }
+}
+
 /**
  * Builds the term index of a stored log, which lets conflict checks run from memory (rule 18). Uses
  * binary search: terms never decrease, so if both ends of a range have the same term, all its
@@ -28,14 +37,7 @@ export async function readTermIndex(
     const text = `invalid log bounds: first index ${first}, last index ${last}`;
     throw new RaftError('ERR_STATE_CORRUPT', text);
   }
-  const read: ReadTerm = async (index) => {
-    try {
-      return (await logs.getLog(index)).term;
-    } catch (error) {
-      if (error === ErrLogNotFound) return undefined;
-      throw error;
-    }
-  };
+  const read: ReadTerm = (index) => readTerm(logs, index);
   const runs: TermRun[] = [];
   const holeInside = snapshotIndex > first && snapshotIndex < last;
   if (holeInside && (await read(snapshotIndex)) === undefined) {
@@ -77,7 +79,9 @@ async function readTermsFromSnapshot(
 ): Promise<TermIndex> {
   if ((await logs.lastIndex()) <= index) return new TermIndex();
   try {
-    return await readTermIndex(logs, index, index);
+    // A user restore leaves no entry at the snapshot's index.
+    const hasEntry = (await readTerm(logs, index)) !== undefined;
+    return await readTermIndex(logs, index, hasEntry ? index : index + 1);
   } catch (error) {
     if (!hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
     const later = await readTermIndex(logs, index, index + 1);
