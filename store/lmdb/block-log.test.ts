@@ -12,6 +12,7 @@ import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
 import { encodeUint64 } from '../entry-codec.ts';
+import { newLMDBStore } from './index.ts';
 import { LMDBEnvironment } from './lmdb-environment.ts';
 import { LMDBStore } from './lmdb-store.ts';
 
@@ -153,6 +154,21 @@ describe('a corrupt block', () => {
     await expect(openWithCorruption(50, 48).catch((error: unknown) => error)).resolves.toEqual(
       corruption('the last key of the log is corrupt on disk: expected 50, got 48'),
     );
+  });
+
+  it('does not look like an empty log if every block is missing', async () => {
+    await (await openWithBlocks()).store.close();
+    await changeRecords(path, ({ logs }) => {
+      for (const key of [10, 20, 40, 50]) logs.remove(encodeUint64(key));
+    });
+    await expect(newLMDBStore({ path })).rejects.toEqual(corruption('expected 50, got none'));
+  });
+
+  it('is removed by compaction even if its key has moved below the first index', async () => {
+    const { store } = await openWithCorruption(20, 24);
+    await store.deleteRange(1, 20);
+    await store.deleteRange(store.firstIndex(), 40);
+    expect(await blockRanges()).toBe('41-50');
   });
 
   it.each<[string, (store: LMDBStore) => Promise<void>]>([

@@ -1,4 +1,5 @@
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { hasCode } from '../../raft/errors.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import { collectRange } from '../arguments.ts';
 import { FORMAT_KEY, STORE_FORMATS } from '../data-files.ts';
@@ -92,7 +93,7 @@ export class BlockLog {
     const before = this.#summary;
     const { logs, root } = this.#environment;
     const isAppend = deleted.first > deleted.last && (batch.ranges[0]?.first ?? 0) > this.last;
-    // Appends rely on the owner check in `commit`. Other writes read first, or may not commit.
+    // `commit` checks the owner, but any write other than an append reads or returns before then.
     if (!isAppend) this.#environment.checkOwner();
     const replaced = isAppend ? [] : [deleted, ...batch.ranges];
     const kept = replaced.reduce(subtract, before.ranges);
@@ -110,8 +111,13 @@ export class BlockLog {
         intersect(kept, block).flatMap((part) => block.entries(part)),
       );
       blocks = [...encodeBatch(rest).blocks, ...blocks];
+      // Remove every key before the first kept entry, including a corrupt key that is in no range.
+      const firstKept = kept[0]?.first ?? Number.MAX_SAFE_INTEGER;
+      const later = replaced.flatMap((range) =>
+        intersect([range], { first: firstKept, last: Number.MAX_SAFE_INTEGER }),
+      );
       removedKeys = [
-        ...replaced.flatMap((range) => this.#keysIn(range)),
+        ...[{ first: 0, last: firstKept - 1 }, ...later].flatMap((range) => this.#keysIn(range)),
         ...cut.map(({ last }) => encodeUint64(last)),
       ];
       this.#keptByPendingWrite = kept;
@@ -149,7 +155,7 @@ export class BlockLog {
     return range !== undefined && index < range.last && this.#keyAtOrAfter(index) !== index;
   }
 
-  /** Ensures that one read never combines entries from before and after a pending write. */
+  /** Clears the cache, so that one read never mixes entries from before and after a write. */
   #startRead(): void {
     if (this.#keptByPendingWrite !== null) this.#cached = null;
   }
@@ -193,12 +199,20 @@ export class BlockLog {
 
   #readSummary(): LogSummary {
     const last = this.#firstKey({ reverse: true }, 'the last key of the log');
-    if (last === undefined) return EMPTY_SUMMARY;
-    const summary = decodeSummary((key) => this.#rootRecord(key));
+    let summary = EMPTY_SUMMARY;
+    try {
+      summary = decodeSummary((key) => this.#rootRecord(key));
+    } catch (error) {
+      // An empty log needs no summary, and a new store has none.
+      if (last !== undefined || !hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
+    }
     const expected = summary.ranges.at(-1)?.last;
-    if (expected === undefined) return { ...summary, ranges: this.#rangesOfRecords(last) };
-    if (last === expected) return summary;
-    throw corrupt('the last key of the log', `expected ${expected}, got ${last}`);
+    if (last === expected) return last === undefined ? EMPTY_SUMMARY : summary;
+    if (last !== undefined && expected === undefined && !this.#hasCurrentFormat) {
+      return { ...summary, ranges: this.#rangesOfRecords(last) };
+    }
+    const detail = `expected ${expected ?? 'none'}, got ${last ?? 'none'}`;
+    throw corrupt('the last key of the log', detail);
   }
 
   /** Finds the indexes of a log that 1.0.0-rc.2 wrote, with one key per entry. */

@@ -32,9 +32,9 @@ const BLOCK_HEADER_BYTES = FIRST_INDEX + KEY_BYTES;
 const LENGTH_BYTES = 4;
 
 /**
- * Only a block of one entry is larger. With LMDB's header, a full block takes 64 KiB, which is a
- * multiple of every page size. Larger blocks would slow down random reads, which verify a whole
- * block.
+ * The size limit of a block with more than one entry. With LMDB's header, a full block takes 64 KiB,
+ * which is a multiple of every page size. Larger blocks would slow down random reads, which verify a
+ * whole block.
  */
 export const MAX_BLOCK_BYTES = 65_536 - PAGE_HEADER_BYTES;
 
@@ -144,7 +144,10 @@ export class LogBlock implements IndexRange {
     }
   }
 
-  /** Returns whether the block holds `index`, and no earlier read can have exposed its bytes. */
+  /**
+   * Returns whether the block holds `index`, and that entry's bytes are still as verified. They may
+   * not be once {@link entry} has returned a view of them, because its caller can modify the view.
+   */
   canRead(index: number): boolean {
     return index >= this.first && index <= this.last && index > this.#lastShared;
   }

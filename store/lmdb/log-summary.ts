@@ -18,8 +18,8 @@ export interface LogSummary {
   /** The commit index at the time of the last append. */
   readonly commitIndex: number;
   /**
-   * The indexes in the log: one range, unless the log has gaps. The blocks have no say in this, so
-   * a corrupt block cannot pass for a gap. Empty in a summary that 1.0.0-rc.2 wrote.
+   * The indexes in the log: one range, unless the log has gaps. They are stored apart from the
+   * blocks, so a corrupt block cannot look like a gap. Empty in a summary that 1.0.0-rc.2 wrote.
    */
   readonly ranges: readonly IndexRange[];
   /** The indexes of entries that match `isTracked`, in ascending order. */
