@@ -107,6 +107,12 @@ describe('blocks', () => {
     expect(held?.every((byte) => byte === 9)).toBe(true);
   });
 
+  it('returns a small entry that does not keep its block in memory', async () => {
+    const { store } = await open();
+    await store.storeLogs(commands(1, 200).map((log) => ({ ...log, data: new Uint8Array(256) })));
+    expect(store.getLog(1).data?.buffer.byteLength).toBeLessThan(200 * 256);
+  });
+
   it('stores entries up to the highest index', async () => {
     const { store } = await open();
     const last = Number.MAX_SAFE_INTEGER;
