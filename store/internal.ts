@@ -19,7 +19,7 @@ export {
   STORE_FORMATS,
 } from './data-files.ts';
 export { DirectoryLock } from './directory-lock.ts';
-export { corrupt, decodeRecord, decodeUint64, decodeValue, encodeUint64 } from './entry-codec.ts';
+export { corrupt, decodeRecord, decodeUint64, decodeValue } from './entry-codec.ts';
 export {
   countRestarts,
   FAILURE_FILE,
