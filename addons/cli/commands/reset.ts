@@ -31,9 +31,10 @@ const RESTORE_FIRST =
   'any replica. Otherwise the replicas create an empty cluster, unless they have bootstrap: false';
 const START_ANY =
   'do: if this is a replica, start it; it joins automatically. If it is a Raft node in a running ' +
-  `cluster, remove it ("${QUORATE} members remove"), start it without bootstrapCluster, then run ` +
-  `"${QUORATE} members add". If no server has data left, as after resetting the only voter, ` +
-  'continue with docs/operations/disaster-recovery.md#all-data-is-gone instead';
+  `cluster, remove it if it is still a member ("${QUORATE} members remove"), start it without ` +
+  `bootstrapCluster, then run "${QUORATE} members add". If no server has data left, as after ` +
+  'resetting the only voter, continue with ' +
+  'docs/operations/disaster-recovery.md#all-data-is-gone instead';
 const OTHER_MAPS = 'do: if the server has a durableMap outside this directory, rerun with --map';
 const DELETE_WHEN_REPLICATED =
   `do: delete the moved data, and nothing else in \`aside\`, once "${QUORATE} status" reports ` +
