@@ -2,14 +2,7 @@
 import type { Series } from '../measure/trial.ts';
 import { contenders } from '../plan/contenders.ts';
 import { formatList, formatNumber, wrap } from './markdown.ts';
-import {
-  comparedSeries,
-  type Field,
-  fastestBaseline,
-  medianOf,
-  type RowResult,
-  ratioOf,
-} from './results.ts';
+import { comparedSeries, fastestBaseline, medianOf, type RowResult, ratioOf } from './results.ts';
 
 /** Medians within this factor of each other count as a tie. */
 const TIE = 1.05;
@@ -47,9 +40,22 @@ function span(comparisons: readonly Comparison[]): string {
   return `${formatNumber(Math.min(...ratios), 2)} to ${formatNumber(Math.max(...ratios), 2)} times`;
 }
 
-function versus({ ours, baseline }: Comparison, unit: string, field?: Field): string {
-  const [a, b] = [ours, baseline].map((series) => formatNumber(medianOf(series, field)));
+function versus({ ours, baseline }: Comparison, unit: string): string {
+  const [a, b] = [ours, baseline].map((series) => formatNumber(medianOf(series)));
   return `${a} ${unit} (Go: ${b} ${unit})`;
+}
+
+/** Go's faster configuration may trade memory for speed, so the sentence names its smallest too. */
+function formatMemory({ row, ours, baseline }: Comparison): string {
+  const peakMB = (series: Series): number => medianOf(series, 'peakMB');
+  const measured = row.baselines.filter(({ samples }) => samples.length > 0);
+  const [own, faster, smallest] = [
+    peakMB(ours),
+    peakMB(baseline),
+    Math.min(...measured.map(peakMB)),
+  ].map((megabytes) => `${formatNumber(megabytes)} MB`);
+  const other = smallest === faster ? '' : `, or ${smallest} in its slower configuration`;
+  return `The service's peak memory usage is ${own} (Go: ${faster}${other}).`;
 }
 
 function headlines(rows: readonly RowResult[]): string[] {
@@ -95,9 +101,7 @@ export function formatSummary(rows: readonly RowResult[]): string {
       ? `No Go configuration is more than 5% faster than quorate with ${store}.`
       : `**Go is faster** than quorate with ${store} in these workloads: ${formatList(lost)}.`;
   });
-  const memory = compare(rows, /^service\//).map(
-    (each) => `The service's peak memory usage is ${versus(each, 'MB', 'peakMB')}.`,
-  );
+  const memory = compare(rows, /^service\//).map(formatMemory);
   return [...headlines(rows), ...memory, ...verdicts].map((line) => wrap(`- ${line}`)).join('\n');
 }
 
