@@ -38,3 +38,23 @@ it('sets the flag if and only if the running V8 has it', async () => {
   const { flags } = await tuneOn(process.versions);
   expect(flags.includes(FLAG)).toBe(options.includes(FLAG));
 });
+
+it('allocates more garbage once the heap has grown large', async () => {
+  const freshCopy = `./gc.ts?${crypto.randomUUID()}`;
+  const gc: typeof import('./gc.ts') = await import(freshCopy);
+  const oldSpace = { space_name: 'old_space', space_used_size: 0 };
+  const v8 = { getHeapSpaceStatistics: () => [oldSpace] };
+  /** Returns the number of arrays allocated for 4 KiB, once the heap has been measured again. */
+  const countArrays = (heapMiB: number): number => {
+    oldSpace.space_used_size = heapMiB << 20;
+    vi.stubGlobal('process', { versions: { node: '24.0.0' }, getBuiltinModule: () => v8 });
+    gc.fillYoungHeap(17 << 20);
+    const slice = vi.spyOn(Array.prototype, 'slice');
+    gc.fillYoungHeap(4096);
+    const arrays = slice.mock.calls.length;
+    slice.mockRestore();
+    vi.unstubAllGlobals();
+    return arrays;
+  };
+  expect([countArrays(20), countArrays(400), countArrays(20)]).toEqual([1, 3, 1]);
+});

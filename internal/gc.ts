@@ -12,7 +12,16 @@ const FILLER = new Array<number>(FILLER_BYTES / Float64Array.BYTES_PER_ELEMENT).
 /** Bounds the cost of a single call. */
 const MAX_FILLED_BYTES = 16 << 20;
 
+/** From about this size, a full collection on a busy machine pauses the thread for over 100 ms. */
+const LARGE_HEAP_BYTES = 128 << 20;
+/** Covers the buffers that callers cannot count, such as those of sockets and stores. */
+const LARGE_HEAP_FACTOR = 3;
+/** The heap is measured again after this many buffer bytes. */
+const MEASUREMENT_INTERVAL_BYTES = 16 << 20;
+
 let isTuned = false;
+let hasLargeHeap = false;
+let bytesUntilMeasurement = 0;
 
 /**
  * Exported so that a compiler cannot optimize the allocations away.
@@ -43,22 +52,43 @@ export function tuneGC(): boolean {
   return isTuned;
 }
 
-function supportsFlag(): boolean {
+function isNodeJS(): boolean {
   const versions = globalThis.process?.versions;
-  if (versions === undefined) return false;
+  // Bundlers can replace `process` with a stub.
+  if (versions === undefined || globalThis.process.getBuiltinModule === undefined) return false;
   // These report a Node.js version too, but embed a different engine build.
-  if ('bun' in versions || 'deno' in versions || 'electron' in versions) return false;
-  return NODE_MAJORS_WITH_FLAG.includes(Number.parseInt(versions.node, 10));
+  return !('bun' in versions || 'deno' in versions || 'electron' in versions);
+}
+
+function supportsFlag(): boolean {
+  if (!isNodeJS()) return false;
+  return NODE_MAJORS_WITH_FLAG.includes(Number.parseInt(globalThis.process.versions.node, 10));
+}
+
+function oldGenerationBytes(): number {
+  if (!isNodeJS()) return 0;
+  const spaces = globalThis.process.getBuiltinModule('node:v8').getHeapSpaceStatistics();
+  return spaces.find(({ space_name }) => space_name === 'old_space')?.space_used_size ?? 0;
 }
 
 /**
  * Allocates garbage in proportion to a short-lived buffer, so that a young-generation collection
  * frees the buffer before V8 resorts to a full one. Does nothing after {@link tuneGC}.
+ *
+ * With a large heap it allocates more. That costs about 15% of the throughput, but the alternative
+ * is a series of full collections, each of which can outlast the leader's lease. With two million
+ * live objects and commands of 4 or 64 KiB, it doubles the throughput.
  */
 export function fillYoungHeap(bufferBytes: number): void {
   if (isTuned) return;
+  bytesUntilMeasurement -= bufferBytes;
+  if (bytesUntilMeasurement < 0) {
+    hasLargeHeap = oldGenerationBytes() >= LARGE_HEAP_BYTES;
+    bytesUntilMeasurement = MEASUREMENT_INTERVAL_BYTES;
+  }
   // One heap byte per buffer byte: Node.js 24 grows the young generation to 64 MiB, which has to
   // fill up before the buffers reach V8's threshold of 64 MiB.
-  const totalBytes = Math.min(bufferBytes, MAX_FILLED_BYTES);
+  const factor = hasLargeHeap ? LARGE_HEAP_FACTOR : 1;
+  const totalBytes = Math.min(factor * bufferBytes, MAX_FILLED_BYTES);
   for (let bytes = 0; bytes < totalBytes; bytes += FILLER_BYTES) filler = FILLER.slice();
 }
