@@ -80,9 +80,26 @@ applied() { kubectl get configmap "$RELEASE-state" -o "jsonpath={.data.$1}"; }
 # pod_names COUNT
 pod_names() { seq -f "$RELEASE-%g" 0 $(($1 - 1)); }
 
-# Sets `replicas` and `pods`.
+# The ConfigMap RELEASE-control belongs to the scripts. The chart does not render it, so neither Helm
+# nor a GitOps controller can change it. Containers read it when they start.
+
+# control KEY: prints nothing if the key or the ConfigMap does not exist.
+control() { kubectl get configmap "$RELEASE-control" --ignore-not-found -o "jsonpath={.data.$1}"; }
+
+# set_control KEY=VALUE...: changes all the keys atomically. An empty value deletes its key.
+set_control() {
+  local found patch
+  found=$(kubectl get configmap "$RELEASE-control" --ignore-not-found -o name)
+  [[ -n $found ]] || kubectl create configmap "$RELEASE-control" >/dev/null
+  patch=$(jq -nc '{data: [$ARGS.positional[] | capture("(?<key>[^=]+)=(?<value>.+)?")] | from_entries}' \
+    --args "$@")
+  kubectl patch configmap "$RELEASE-control" --type merge --patch "$patch" >/dev/null
+}
+
+# Sets `replicas` and `pods` from the StatefulSet. The cluster's membership may differ from them.
 load_release() {
-  replicas=$(applied replicas) || fail "cannot read release $RELEASE in namespace $NAMESPACE"
+  replicas=$(kubectl get statefulset "$RELEASE" -o 'jsonpath={.spec.replicas}') ||
+    fail "cannot read release $RELEASE in namespace $NAMESPACE"
   pods=$(pod_names "$replicas")
 }
 
