@@ -11,7 +11,8 @@ tls:
   # A DNS name that the certificate contains. It does not have to resolve.
   serverName: quorate.internal
 
-# Kubernetes does not allow changing these on an existing StatefulSet.
+# Kubernetes does not allow changing these on an existing StatefulSet. To grow the volumes, see
+# docs/operations/deployment.md#grow-the-volumes.
 storage:
   size: 10Gi
   className: ''
@@ -20,9 +21,37 @@ storage:
 resources:
   requests: { cpu: 250m, memory: 256Mi }
 
-clusterDomain: cluster.local
-# Replicas are spread evenly across the values of this node label.
+# By default, each replica needs a node of its own, and stays Pending until there is one. Set this
+# to true on a single-node cluster. One node failure can then cause quorum loss.
+allowSharedNodes: false
+# Replicas are spread evenly across the values of this node label, such as
+# topology.kubernetes.io/zone. Unless allowSharedNodes is true, there must be at least three values.
 topologyKey: kubernetes.io/hostname
+
+# The next seven settings apply to all pods. Repeat one under `workers` or `backup` to override it
+# there. An override replaces the setting, except that security contexts are merged field by field.
+nodeSelector: {}
+tolerations: []
+# For replicas, the chart adds the rule that keeps them on separate nodes.
+affinity: {}
+# Additional environment variables, as in a container spec: [{ name: LOG_LEVEL, value: debug }].
+env: []
+podAnnotations: {}
+# The defaults meet the Pod Security Standard "restricted". If the platform assigns user IDs, as
+# OpenShift does, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+containerSecurityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+
+clusterDomain: cluster.local
 readinessPeriodSeconds: 2
 # How long a terminating pod keeps serving while Services stop routing to it.
 preStopSeconds: 5

@@ -1,13 +1,14 @@
-{{- $cronJob := lookup "batch/v1" "CronJob" .Release.Namespace (printf "%s-backup" .Release.Name) }}
+{{- $cronJob := lookup "batch/v1" "CronJob" .Release.Namespace (printf "%s-backup" (include "quorate.fullname" .)) }}
 {{- if and $cronJob (not .Values.backup.schedule) }}
   {{- fail "these values would stop the scheduled backups: set backup.schedule, to \"never\" if that is intended" }}
 {{- end }}
 {{- if and .Values.backup.schedule (ne .Values.backup.schedule "never") }}
 {{- $labels := include "quorate.labels" (list . "backup") }}
+{{- $pod := dict "Values" (include "quorate.valuesFor" (list . "backup") | fromJson) "Release" .Release "Chart" .Chart }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: {{ .Release.Name }}-backups
+  name: {{ include "quorate.fullname" . }}-backups
   labels: {{- $labels | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
@@ -16,7 +17,7 @@ spec: {{- include "quorate.claim" .Values.backup.storage | nindent 2 }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ include "quorate.fullname" . }}-backup
   labels: {{- $labels | nindent 4 }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
@@ -29,13 +30,18 @@ spec:
       template:
         metadata:
           labels: {{- $labels | nindent 12 }}
+          {{- with $pod.Values.podAnnotations }}
+          annotations: {{ toJson . }}
+          {{- end }}
         spec:
-          {{- include "quorate.pod" . | nindent 10 }}
+          {{- include "quorate.pod" $pod | nindent 10 }}
+          affinity: {{ toJson $pod.Values.affinity }}
           restartPolicy: Never
           containers:
             - name: backup
-              {{- include "quorate.container" . | nindent 14 }}
+              {{- include "quorate.container" $pod | nindent 14 }}
               resources: {{ toJson .Values.backup.resources }}
+              env: {{- include "quorate.env" $pod | nindent 16 }}
               command:
                 - sh
                 - -ec
@@ -56,5 +62,5 @@ spec:
                 - { name: backups, mountPath: /backups }
           volumes:
             {{- include "quorate.volumes" . | nindent 12 }}
-            - { name: backups, persistentVolumeClaim: { claimName: {{ .Release.Name }}-backups } }
+            - { name: backups, persistentVolumeClaim: { claimName: {{ include "quorate.fullname" . }}-backups } }
 {{- end }}

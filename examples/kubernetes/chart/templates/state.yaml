@@ -1,5 +1,5 @@
 {{- /* Records the applied values, and rejects changes that are only safe as part of a procedure. */}}
-{{- $name := printf "%s-state" .Release.Name }}
+{{- $name := printf "%s-state" (include "quorate.fullname" .) }}
 {{- $applied := (lookup "v1" "ConfigMap" .Release.Namespace $name).data }}
 {{- $replicas := toString (int .Values.replicas) }}
 {{- $isScript := eq (int .Values.scriptRevision) .Release.Revision }}
@@ -31,7 +31,7 @@
 {{- if .Values.bootstrap }}
   {{- $mayHaveHadData := .Release.IsUpgrade }}
   {{- range until 5 }}
-    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $.Release.Name .) }}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" (include "quorate.fullname" $) .) }}
       {{- $mayHaveHadData = true }}
     {{- end }}
   {{- end }}

@@ -2,10 +2,10 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "quorate.fullname" . }}
   labels: {{- $labels | nindent 4 }}
 spec:
-  serviceName: {{ .Release.Name }}
+  serviceName: {{ include "quorate.fullname" . }}
   replicas: {{ .Values.replicas }}
   # No replica becomes ready without a quorum, so they must start together.
   podManagementPolicy: Parallel
@@ -17,16 +17,13 @@ spec:
   template:
     metadata:
       labels: {{- $labels | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ ternary 1 (add 30 .Values.preStopSeconds) .Values.maintenance }}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: {{ .Values.topologyKey }}
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels: {{- $labels | nindent 14 }}
+      {{- include "quorate.replicaPlacement" . | nindent 6 }}
       containers:
         - name: replica
           {{- include "quorate.container" . | nindent 10 }}
@@ -42,7 +39,7 @@ spec:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             # Resolved whenever a container starts, so no pod spec retains the initial "true".
             - name: BOOTSTRAP
-              valueFrom: { configMapKeyRef: { name: {{ .Release.Name }}-state, key: bootstrap } }
+              valueFrom: { configMapKeyRef: { name: {{ include "quorate.fullname" . }}-state, key: bootstrap } }
           volumeMounts:
             {{- include "quorate.volumeMounts" . | nindent 12 }}
             - { name: data, mountPath: /data }

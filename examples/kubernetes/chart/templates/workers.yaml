@@ -1,9 +1,10 @@
 {{- if and .Values.workers.replicas (not .Values.bootstrap) }}
 {{- $labels := include "quorate.labels" (list . "worker") }}
+{{- $pod := dict "Values" (include "quorate.valuesFor" (list . "workers") | fromJson) "Release" .Release "Chart" .Chart }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-workers
+  name: {{ include "quorate.fullname" . }}-workers
   namespace: {{ include "quorate.workerNamespace" . }}
   labels: {{- $labels | nindent 4 }}
 spec:
@@ -13,15 +14,19 @@ spec:
   template:
     metadata:
       labels: {{- $labels | nindent 8 }}
+      {{- with $pod.Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
-      {{- include "quorate.pod" . | nindent 6 }}
+      {{- include "quorate.pod" $pod | nindent 6 }}
+      affinity: {{ toJson $pod.Values.affinity }}
       containers:
         - name: worker
-          {{- include "quorate.container" . | nindent 10 }}
+          {{- include "quorate.container" $pod | nindent 10 }}
           {{- include "quorate.http" . | nindent 10 }}
           resources: {{ toJson .Values.workers.resources }}
           env:
-            {{- include "quorate.env" . | nindent 12 }}
+            {{- include "quorate.env" $pod | nindent 12 }}
             - { name: ROLE, value: worker }
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
           volumeMounts: {{- include "quorate.volumeMounts" . | nindent 12 }}
@@ -30,7 +35,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-workers
+  name: {{ include "quorate.fullname" . }}-workers
   namespace: {{ include "quorate.workerNamespace" . }}
   labels: {{- $labels | nindent 4 }}
 spec:
