@@ -2,7 +2,7 @@
 image: ''
 imagePullSecrets: []
 
-# 3 or 5. After installation, only scripts/scale.sh can change it.
+# 3 or 5. To change it after installation, run scripts/scale.sh first.
 replicas: 3
 
 tls:
@@ -59,6 +59,8 @@ preStopSeconds: 5
 # Diskless, non-voting members.
 workers:
   replicas: 0
+  # Leaves the number of workers to an autoscaler, and ignores `replicas`.
+  autoscaled: false
   # Default: the release's namespace. Another namespace needs its own copy of the TLS Secret.
   namespace: ''
   resources:
@@ -77,9 +79,5 @@ backup:
 
 # The scripts manage the remaining values. Do not set them yourself.
 
-# Allows replicas with empty volumes to create a new, empty cluster.
-bootstrap: false
 # New pods mount their volume but start no replica, so that the CLI can work on the data.
 maintenance: false
-# The one release revision that may change `replicas` or `maintenance`.
-scriptRevision: 0

@@ -1,34 +1,38 @@
 #!/usr/bin/env bash
 # Usage: install.sh HELM_FLAG...      Example: install.sh --set image=registry.example/cfg:1
-# Installs the chart, bootstraps a new cluster, and then disables bootstrapping permanently.
+# Installs the chart with Helm, and creates a new cluster with bootstrap.sh.
 # If the cluster has existed before, the replicas start from their volumes instead.
 source "$(dirname "$0")/lib/common.sh"
+source "$(dirname "$0")/lib/helm.sh"
 
-state=$(kubectl get configmap "$RELEASE-state" --ignore-not-found \
-  -o 'jsonpath=bootstrap={.data.bootstrap},replicas={.data.replicas},maintenance={.data.maintenance}')
+bootstrap=$(control bootstrap)
+statefulset=$(kubectl get statefulset "$RELEASE" --ignore-not-found -o name)
 volumes=$(kubectl get pvc -l "$REPLICA_LABELS" -o name)
-deployed=$(kubectl get secrets -l "$HELM_LABELS,status=deployed" -o name)
+previous_replicas=$(kubectl get configmap "$RELEASE-state" --ignore-not-found \
+  -o 'jsonpath={.data.replicas}')
 
-if [[ -z $state$volumes$deployed || $state == bootstrap=true,* ]]; then
-  log 'Installing with bootstrapping enabled'
-  trap 'log "The installation is unfinished: run install.sh again."' EXIT
-  helm_upgrade --install "$@" --set bootstrap=true
-  # An earlier attempt may have left pods that cannot start, for example with a mistyped image.
-  restart_outdated_pods
+[[ -z $statefulset ]] || is_own_release ||
+  fail "another tool has installed $RELEASE. To create its cluster, run bootstrap.sh."
+if [[ -z $bootstrap$statefulset$volumes$previous_replicas ]]; then
+  bootstrap=pending
+  set_control bootstrap=pending
+fi
+
+if [[ $bootstrap =~ pending|true ]]; then
+  helm_upgrade --install "$@"
+  exec "$(dirname "$0")/bootstrap.sh"
+fi
+
+log 'This cluster has existed before, so bootstrapping stays disabled.' \
+  'If its volumes are lost, use restore.sh.'
+[[ -n $bootstrap ]] || log 'If you installed the chart directly to create a cluster, use bootstrap.sh.'
+if [[ -n $statefulset ]]; then
+  log 'The release is already installed, so its values stay unchanged. See upgrade.sh.'
 else
-  log 'This cluster has existed before, so bootstrapping stays disabled.' \
-    'If its volumes are lost, use restore.sh.'
-  if [[ -n $deployed ]]; then
-    log 'The release is already installed, so its values stay unchanged. See upgrade.sh.'
-  else
-    helm_upgrade --install "$@" --set "${state:-bootstrap=false}"
-  fi
-  require_no_unfinished_procedure
+  helm_upgrade --install ${previous_replicas:+--set "replicas=$previous_replicas"} "$@"
 fi
 load_release
+require_no_unfinished_procedure
 wait_for_all_replicas
-
-log 'Disabling bootstrapping'
-set_guarded_value bootstrap=false
-trap - EXIT
+set_control bootstrap=false
 log 'Done'

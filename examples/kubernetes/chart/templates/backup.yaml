@@ -1,10 +1,13 @@
 {{- $cronJob := lookup "batch/v1" "CronJob" .Release.Namespace (printf "%s-backup" (include "quorate.fullname" .)) }}
-{{- if and $cronJob (not .Values.backup.schedule) }}
+{{- if not (or .Values.backup.schedule (dig "spec" "suspend" true $cronJob)) }}
   {{- fail "these values would stop the scheduled backups: set backup.schedule, to \"never\" if that is intended" }}
 {{- end }}
-{{- if and .Values.backup.schedule (ne .Values.backup.schedule "never") }}
+{{- /* Helm would not delete a CronJob that a failed upgrade has created, so "never" suspends it. */}}
+{{- $isStopped := eq .Values.backup.schedule "never" }}
+{{- if and .Values.backup.schedule (or $cronJob (not $isStopped)) }}
 {{- $labels := include "quorate.labels" (list . "backup") }}
 {{- $pod := dict "Values" (include "quorate.valuesFor" (list . "backup") | fromJson) "Release" .Release "Chart" .Chart }}
+{{- if not $isStopped }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -14,13 +17,15 @@ metadata:
     helm.sh/resource-policy: keep
 spec: {{- include "quorate.claim" .Values.backup.storage | nindent 2 }}
 ---
+{{- end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ include "quorate.fullname" . }}-backup
   labels: {{- $labels | nindent 4 }}
 spec:
-  schedule: {{ quote .Values.backup.schedule }}
+  schedule: {{ ternary "@yearly" .Values.backup.schedule $isStopped | quote }}
+  suspend: {{ $isStopped }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:

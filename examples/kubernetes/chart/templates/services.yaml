@@ -11,10 +11,8 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- $labels | nindent 4 }}
   ports: [{ name: raft, port: 7400 }]
-{{- if not .Values.bootstrap }}
 ---
-# Routes client requests to ready replicas. It does not exist while bootstrapping is enabled, so
-# that an unfinished installation cannot go into production unnoticed.
+# Routes client requests to ready replicas.
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,4 +21,3 @@ metadata:
 spec:
   selector: {{- $labels | nindent 4 }}
   ports: [{ name: http, port: 80, targetPort: http }]
-{{- end }}

@@ -39,7 +39,7 @@ spec:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             # Resolved whenever a container starts, so no pod spec retains the initial "true".
             - name: BOOTSTRAP
-              valueFrom: { configMapKeyRef: { name: {{ include "quorate.fullname" . }}-state, key: bootstrap } }
+              valueFrom: { configMapKeyRef: { name: {{ include "quorate.fullname" . }}-control, key: bootstrap, optional: true } }
           volumeMounts:
             {{- include "quorate.volumeMounts" . | nindent 12 }}
             - { name: data, mountPath: /data }

@@ -1,4 +1,4 @@
-{{- if and .Values.workers.replicas (not .Values.bootstrap) }}
+{{- if or .Values.workers.replicas .Values.workers.autoscaled }}
 {{- $labels := include "quorate.labels" (list . "worker") }}
 {{- $pod := dict "Values" (include "quorate.valuesFor" (list . "workers") | fromJson) "Release" .Release "Chart" .Chart }}
 apiVersion: apps/v1
@@ -8,7 +8,9 @@ metadata:
   namespace: {{ include "quorate.workerNamespace" . }}
   labels: {{- $labels | nindent 4 }}
 spec:
+  {{- if not .Values.workers.autoscaled }}
   replicas: {{ .Values.workers.replicas }}
+  {{- end }}
   selector:
     matchLabels: {{- $labels | nindent 6 }}
   template:

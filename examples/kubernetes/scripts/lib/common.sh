@@ -123,12 +123,10 @@ load_procedure() {
 
 require_no_unfinished_procedure() {
   local bootstrap maintenance
-  bootstrap=$(applied bootstrap)
-  [[ $bootstrap == false ]] || fail 'the installation is unfinished: run install.sh again'
+  bootstrap=$(control bootstrap)
+  [[ ! $bootstrap =~ pending|true ]] || fail 'bootstrapping is unfinished: run bootstrap.sh'
   load_procedure
   [[ ${phase:-finished} == finished ]] || fail "\"$procedure\" is unfinished: run it again"
-  maintenance=$(applied maintenance)
-  [[ $maintenance == false ]] || fail 'the volumes may be partly rewritten: run restore.sh'
 }
 
 # helm_upgrade HELM_FLAG...: changes the given values and keeps all others.
@@ -142,9 +140,7 @@ helm_upgrade() {
 
 # set_guarded_value NAME=VALUE: changes a value that the chart protects, and disables bootstrapping.
 set_guarded_value() {
-  local revision
-  revision=$(helm history "$RELEASE" --max 1 -o json | jq -e '.[-1].revision')
-  helm_upgrade --set "scriptRevision=$((revision + 1)),bootstrap=false,replicas=$replicas" --set "$1"
+  helm_upgrade --set "$1"
   # `helm rollback` bypasses the chart's checks, so no revision with the old value may remain.
   kubectl delete secrets -l "$HELM_LABELS,status in (superseded,failed)" >/dev/null
   load_release
