@@ -171,6 +171,19 @@ export class Release {
       kubectl delete pods ${pods.join(' ')} --timeout 120s`);
   }
 
+  /** Removes the PersistentVolume behind a pod's claim, so that the pod cannot be scheduled. */
+  async detachVolume(pod: string): Promise<void> {
+    const [volume] = await this.get(`pvc data-${pod}`, '.spec.volumeName');
+    await this.run(`kubectl delete pv ${volume} --wait=false
+      kubectl patch pv ${volume} -p '{"metadata":{"finalizers":null}}'
+      kubectl delete pod ${pod} --timeout 120s`);
+  }
+
+  /** Returns the version of the spec of each workload, which any change to it increases. */
+  generations(): Promise<string[]> {
+    return this.get('statefulsets,deployments', '.metadata.generation');
+  }
+
   /** Checks that writes succeed and that each pod has every acknowledged one. Returns the keys. */
   async expectAllWrites(pods: string, count: number): Promise<string[]> {
     await this.writers.waitForProgress(5);

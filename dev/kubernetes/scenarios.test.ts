@@ -5,6 +5,8 @@ import { eventually, REPLICAS, Release, withPausedControllers } from './release.
 
 const PODS = ['cfg-0', 'cfg-1', 'cfg-2'];
 const HELM_UPGRADE = 'helm upgrade cfg "$CHART"';
+const SNAPSHOT = `node_modules/.bin/quorate snapshot 127.0.0.1:7400 cfg-1 --yes \\
+  --tls-ca /tls/ca.crt --tls-cert /tls/tls.crt --tls-key /tls/tls.key`;
 const DAY_MS = 86_400_000;
 /** Longer than a stale DNS record could keep empty replicas from finding each other. */
 const BOOTSTRAP_WINDOW_MS = 40_000;
@@ -27,14 +29,71 @@ it.concurrent('scales from 3 to 5 and back to 3', async (context) => {
   expect(await release.uids('pvc')).toHaveLength(3);
 });
 
-it.concurrent('recovers from quorum loss', async (context) => {
-  const release = await Release.install(context, 'recover');
+it.concurrent('recovers with more voters than pods, although the survivor dies', async (context) => {
+  const release = await Release.install(context, 'faults', '--set replicas=5');
+  await release.run(`kubectl scale statefulset cfg --replicas 3
+    kubectl wait pods cfg-3 cfg-4 --for delete --timeout 120s`);
+  await release.writers.waitForProgress(5);
+  await release.detachVolume('cfg-0');
+  await expect(release.run('TIMEOUT_SECONDS=5 recover.sh --yes cfg-1')).rejects.toThrow(
+    'add that pod to the arguments',
+  );
+
+  const { servers } = await release.status();
+  const lastIndex = (pod: string) => servers.find(({ id }) => id === pod)?.lastIndex ?? 0;
+  const [first, second] =
+    lastIndex('cfg-1') >= lastIndex('cfg-2') ? ['cfg-1', 'cfg-2'] : ['cfg-2', 'cfg-1'];
+  // The other intact volume has been set aside by now, so the second attempt must put it back.
+  await release.shell.interrupt(`recover.sh --yes ${first} cfg-0`, /aside the data of cfg-3/);
+  await release.loseVolumes(first);
+  await release.run(`recover.sh --yes ${second} cfg-0`);
+
+  await expect(release.run('upgrade.sh')).rejects.toThrow('replace-volume.sh cfg-0');
+  await release.run('replace-volume.sh --yes cfg-0');
+  await release.expectIntact();
+});
+
+it.concurrent('repairs a cluster that was installed without Helm', async (context) => {
+  const release = await Release.prepare(context, 'gitops');
+  await release.run(`helm template cfg "$CHART" -n $NAMESPACE -f "$VALUES" | kubectl apply -f -
+    mkdir bin
+    for directory in \${PATH//:/ }; do ln -s $directory/* bin 2>/dev/null || true; done
+    rm bin/helm bin/*.sh`);
+  const withoutHelm = (line: string) => `PATH=$CHART/../scripts:$PWD/bin; ${line}`;
+  await release.run(withoutHelm('bootstrap.sh --yes'));
+  await release.writeThrough('cfg-http');
+  const generations = await release.generations();
+
+  // A backup of a directory does not name its cluster.
+  const backedUp = await release.expectIntact();
+  await release.run(`kubectl exec cfg-1 -- ${SNAPSHOT}
+    kubectl exec cfg-1 -- node_modules/.bin/quorate backup /data/replica - > directory.tar.gz`);
+  const restore = withoutHelm('restore.sh --yes directory.tar.gz');
+  await release.shell.interrupt(restore, /Restoring into cfg-0/);
+  await release.run(withoutHelm('cancel.sh'));
+  await release.expectIntact();
+
+  // A restore takes over from an unfinished recovery, and leaves out an unwritable volume.
+  await release.run('kubectl exec cfg-0 -- chmod a-w /data/replica');
+  await release.loseVolumes('cfg-2');
+  await release.partition('cfg-0');
+  await release.shell.interrupt(withoutHelm('recover.sh --yes cfg-1 cfg-0'), /data of cfg-2/);
+  release.allowLossExcept(backedUp);
+  await expect(release.run(restore)).rejects.toThrow('add cfg-0 to the arguments');
+  await release.run(`${restore} cfg-0; replace-volume.sh --yes cfg-0`);
+  await release.expectIntact();
+  expect(await release.generations()).toEqual(generations);
+});
+
+it.concurrent('recovers from quorum loss while another tool scales the workers', async (context) => {
+  const release = await Release.install(context, 'recover', '--set workers.replicas=1');
+  await release.run('kubectl scale deployment cfg-workers --replicas 0');
+  const generations = await release.generations();
   const recover = 'recover.sh --yes cfg-1 cfg-2';
   await expect(release.run(recover)).rejects.toThrow('needs no recovery');
 
   const replicated = await release.expectIntact();
-  await release.run(`kubectl exec cfg-1 -- node_modules/.bin/quorate snapshot 127.0.0.1:7400 cfg-1 \\
-    --yes --tls-ca /tls/ca.crt --tls-cert /tls/tls.crt --tls-key /tls/tls.key`);
+  await release.run(`kubectl exec cfg-1 -- ${SNAPSHOT}`);
   await release.run(`kubectl exec cfg-2 -- sh -ec \\
       'cd /data/replica/raft; rm data.mdb; echo corrupt > data.mdb'
     kubectl delete pod cfg-2`);
@@ -51,12 +110,18 @@ it.concurrent('recovers from quorum loss', async (context) => {
   await release.writers.waitForProgress(5);
   await release.run(recover);
   await release.expectIntact();
+  expect(await release.generations()).toEqual(generations);
 });
 
-it.concurrent('restores a backup, but not a missing or corrupt one', async (context) => {
+it.concurrent('restores a valid backup after a failed upgrade, and undoes that', async (context) => {
   const release = await Release.install(context, 'restore');
   const backedUp = release.acknowledgedKeys();
   await release.run('backup.sh good.tar.gz; head -c -30 good.tar.gz > corrupt.tar.gz');
+
+  const schedule = '--set backup.schedule=@yearly,backup.storage.className=missing';
+  await expect(
+    release.run(`${HELM_UPGRADE} --reuse-values ${schedule} --wait --timeout 5s`),
+  ).rejects.toThrow('UPGRADE FAILED');
 
   const uids = await release.uids('pods,pvc');
   await expect(release.run('restore.sh --yes missing.tar.gz')).rejects.toThrow('cannot read');
@@ -70,21 +135,25 @@ it.concurrent('restores a backup, but not a missing or corrupt one', async (cont
   const restore = 'restore.sh --yes good.tar.gz';
   await release.shell.interrupt(restore, /Setting aside the data of cfg-1/);
   const lost = release.allowLossExcept(backedUp);
-  await expect(release.run(`${HELM_UPGRADE} -f "$VALUES"`)).rejects.toThrow('must stay true');
-  await expect(release.run('cancel.sh')).rejects.toThrow('may have changed the volumes');
   await expect(release.run('upgrade.sh')).rejects.toThrow('is unfinished');
   await release.shell.interrupt(restore, /all 3 replicas to serve/);
+  await expect(release.run('cancel.sh')).rejects.toThrow('may have accepted writes');
   await release.writers.waitForProgress(5);
   await release.run(restore);
   await expect(release.run(restore)).rejects.toThrow('already been restored');
 
   expect(lost).not.toEqual([]);
   expect(await release.expectIntact()).not.toContain(lost.at(-1));
-  await release.run('test -s before-restore-*.tar.gz');
   for (const pod of PODS) {
-    const verify = 'node_modules/.bin/quorate verify /data/replica/aside/*';
+    const verify = 'node_modules/.bin/quorate verify /data/aside/*';
     expect(await release.run(`kubectl exec ${pod} -- sh -c '${verify}'`)).toMatch(/log: [1-9]/);
   }
+
+  const undo = 'restore.sh --yes $(ls before-restore-*.tar.gz | head -n 1)';
+  await release.shell.interrupt(undo, /Restoring into/);
+  release.allowLossExcept(backedUp);
+  await release.run(undo);
+  expect(await release.expectIntact()).toEqual(expect.arrayContaining(lost));
 });
 
 it.concurrent('waits for a scheduled backup after losing all volumes', async (context) => {
@@ -157,7 +226,9 @@ it.concurrent('discards no data while ready replicas are partitioned', async (co
     'cfg-2 is not a serving voter',
   );
   await release.partition('cfg-1');
-  await expect(release.run('recover.sh --yes cfg-2')).rejects.toThrow('3 of 3 volumes have data');
+  await expect(release.run('recover.sh --yes cfg-2')).rejects.toThrow(
+    '3 of 3 voters have their data',
+  );
   expect(await release.uids('pvc')).toEqual(volumes);
   await release.expectIntact();
 });
@@ -217,16 +288,17 @@ it.concurrent('serves diskless workers in another namespace across a leader dele
 // Runs alone, because the pause affects every namespace.
 it('loses no data while the controller manager is paused', async (context) => {
   const release = await Release.install(context, 'paused');
-  const uids = await release.uids('pods,pvc');
+  const uids = await release.uids('pvc');
   await withPausedControllers(async () => {
     await expect(release.run('TIMEOUT_SECONDS=1 upgrade.sh --set image=cfg:2')).rejects.toThrow(
       'timed out waiting for the StatefulSet controller',
     );
     await release.run(`${HELM_UPGRADE} -f "$VALUES"; backup.sh good.tar.gz`);
-    await release.shell.interrupt('restore.sh --yes good.tar.gz', /has not processed/);
+    await release.shell.interrupt('restore.sh --yes good.tar.gz', /cfg-0 is missing/);
   });
   await release.run('cancel.sh');
-  expect(await release.uids('pods,pvc')).toEqual(uids);
+  expect(await release.uids('pvc')).toEqual(uids);
+  await release.expectIntact();
 
   await withPausedControllers(async () => {
     const replace = 'TIMEOUT_SECONDS=5 replace-volume.sh --yes';

@@ -76,8 +76,3 @@ backup:
     className: ''
   resources:
     requests: { cpu: 100m, memory: 128Mi }
-
-# The scripts manage the remaining values. Do not set them yourself.
-
-# New pods mount their volume but start no replica, so that the CLI can work on the data.
-maintenance: false

@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
-# Usage: cancel.sh
-# Abandons an interrupted restore or recovery that has not changed any volume yet.
+# Usage: cancel.sh [ABANDONED_POD...]
+# Undoes an interrupted restore or recovery whose new cluster has not started yet, and restarts the
+# replicas with their previous data. List any pod whose volume has become unusable.
 source "$(dirname "$0")/lib/common.sh"
 source "$(dirname "$0")/lib/maintenance.sh"
 
-(($# == 0)) || usage
 load_release
+load_volumes "$@"
 load_procedure
-[[ ${phase:-finished} != finished ]] || fail 'no restore or recovery is in progress'
-[[ $phase == stopping ]] || fail "\"$procedure\" may have changed the volumes: run it again"
+[[ $phase =~ stopping|rewriting|starting ]] || fail 'no restore or recovery is in progress'
+[[ $phase != starting ]] || fail "the new cluster may have accepted writes. Run \"$procedure\"" \
+  'again to finish, or use restore.sh or recover.sh to start over.'
+if [[ $phase == rewriting ]]; then stop_replicas; fi
 cancel_procedure

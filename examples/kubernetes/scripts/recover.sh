@@ -6,84 +6,74 @@
 source "$(dirname "$0")/lib/common.sh"
 source "$(dirname "$0")/lib/maintenance.sh"
 
-refuse() {
-  cancel_procedure
-  fail "$@"
-}
-
-# last_entry POD: prints "TERM INDEX" from the log or newest snapshot, or nothing without data.
-last_entry() {
-  local entry snapshots
-  entry=$(quorate "$1" log "$DATA_DIR" --last 1 --json |
-    jq -r '.entries[] | "\(.term) \(.index)"') || return 1
-  # Snapshots are named TERM-INDEX-TIME.
-  snapshots=$(kubectl exec "$1" -c replica -- ls "$DATA_DIR/snapshots" |
-    sed -En 's/^([0-9]+)-([0-9]+)-[0-9]+$/\1 \2/p') || return 1
-  newest_of "$entry" "$snapshots"
-}
-
-newest_of() { printf '%s\n' "$@" | sort -k1,1n -k2,2n | tail -n 1; }
-
 # Reads the volumes themselves, because an unreachable replica may still have its data.
-compare_volumes() {
-  local pod files entry own='' found=() newest
-  for pod in $(pods_except "$abandoned"); do
-    log "Verifying the volume of $pod"
-    files=$(kubectl exec "$pod" -c replica -- sh -c "mkdir -p -m 700 $DATA_DIR && ls $DATA_DIR")
-    [[ -n $files ]] || continue
-    # `quorate recover` verifies the survivor, and accepts corruption that a snapshot covers.
-    [[ $pod == "$survivor" ]] || quorate "$pod" verify "$DATA_DIR" >&2 ||
-      refuse "$pod failed verification, but may have newer writes. To abandon them, add $pod" \
-        'to the arguments.'
-    entry=$(last_entry "$pod") || refuse "cannot read the log of $pod"
-    [[ -z $entry ]] || found+=("$entry $pod")
-    [[ $pod != "$survivor" ]] || own=$entry
+require_newest_data() {
+  local pod newest candidates previous
+  candidates=$(except "$volumes" "$abandoned")
+  # `quorate recover` verifies the survivor, and accepts corruption that a snapshot covers.
+  read_volumes "$candidates" "$survivor"
+  previous=$(control survivor)
+  if [[ -z $entries$corrupt && -n $previous ]]; then
+    log "The last recovery lost $previous before any other replica had copied its data"
+    for pod in $abandoned; do hold "$pod"; done
+    roll_back "$candidates"
+    read_volumes "$candidates" "$survivor"
+  fi
+  ! contains "$corrupt" "$survivor" || refuse "$survivor failed verification. $INSTEAD"
+  [[ -z $corrupt ]] || refuse "${corrupt# } failed verification, but may have newer writes." \
+    "To abandon them, add$corrupt to the arguments."
+  [[ -n $entries ]] || refuse 'no volume has data: use restore.sh'
+  newest=$(newest_of "$entries")
+  if grep -Fqx "${newest% *} $survivor" <<<"$entries"; then return; fi
+  for pod in $pods; do
+    ! grep -Fqx "${newest% *} $pod" <<<"$entries" ||
+      refuse "$pod has the newest data: recover from that pod"
   done
-  ((${#found[@]} > 0)) || refuse 'no volume has data: use restore.sh'
-  ((${#found[@]} * 2 <= replicas)) ||
-    refuse "${#found[@]} of $replicas volumes have data, which is a quorum: check the pods' logs"
-  newest=$(newest_of "${found[@]}")
-  [[ $own == "${newest% *}" ]] || refuse "${newest##* } has the newest data: recover from that pod"
+  refuse "the volume of ${newest##* } has the newest data, but no pod. To abandon its newer" \
+    "writes, add ${newest##* } to the arguments. The volume is then left as it is."
 }
 
-rewrite_volumes() {
-  local pod output previous_phase=$phase
-  enter_phase rewriting
-  if ! output=$(quorate_tls "$survivor" recover "$DATA_DIR" --yes 2>&1); then
-    # Only an explicit refusal of the first attempt proves that no recovery request was written.
-    # Exit code 1 is not enough: kubectl also uses it when the connection is lost.
-    if [[ $previous_phase == stopping && $output == *refused:* ]]; then cancel_procedure; fi
-    fail "cannot recover $survivor: $output"
+# The pod count says nothing about the membership, so this reads the survivor's configuration.
+require_lost_quorum() {
+  local output others pod voters=1 intact=1
+  # Without --yes, the command lists the other members and stops at its prompt.
+  if output=$(quorate_tls "$survivor" recover "$DATA_DIR" 2>&1); then return; fi
+  if [[ $output != *'cannot prompt without a terminal'* ]]; then
+    roll_back "$survivor"
+    refuse "cannot recover $survivor: $output"$'\n'"$INSTEAD"
   fi
-  for pod in $(pods_except "$survivor"); do set_data_aside "$pod"; done
+  others=$(sed -n '/may have become a voter$/d; s/^\([^ ]*\) at .*: unreachable .*/\1/p' <<<"$output")
+  for pod in $others; do
+    voters=$((voters + 1))
+    if contains "$pods" "$pod" && grep -q " $pod$" <<<"$entries"; then intact=$((intact + 1)); fi
+  done
+  if ((intact * 2 <= voters)); then return; fi
+  roll_back "$survivor"
+  refuse "$intact of $voters voters have their data and a pod, which is a quorum. They will elect" \
+    'a leader once they can reach each other: check status.sh and their logs. If one of them can' \
+    'no longer start or vote, add it to the arguments.'
 }
 
 (($# > 0)) || usage
 survivor=$1
-abandoned=${*:2}
-requested="recover.sh $survivor"
+INSTEAD="Recover from another pod and list $survivor as abandoned, or use restore.sh."
 load_release
-for pod in "$@"; do require_pod_name "$pod"; done
+require_pod_name "$survivor"
+load_volumes "${@:2}"
+! contains "$abandoned" "$survivor" || fail "$survivor is abandoned. $INSTEAD"
 load_procedure
 
-if [[ $procedure != "$requested" || $phase == finished ]]; then
-  require_no_unfinished_procedure
-  procedure=$requested
-  phase=stopping
-fi
-
-if [[ $phase == stopping ]]; then
-  if is_accepting_writes; then
-    fail 'the cluster is accepting writes, so it needs no recovery.' \
-      'If an earlier attempt was interrupted, run cancel.sh.'
-  fi
+if [[ $procedure != "recover.sh $survivor" || $phase != starting ]]; then
+  ! is_accepting_writes || fail 'the cluster is accepting writes, so it needs no recovery.' \
+    'For a lost volume, use replace-volume.sh. To see if a script is unfinished, run status.sh.'
   confirm "This rebuilds the cluster from $survivor. Writes that had not reached it are lost."
-fi
-
-if [[ $phase != starting ]]; then
+  procedure="recover.sh $survivor"
   stop_replicas
-  if [[ $phase == stopping ]]; then compare_volumes; fi
-  rewrite_volumes
-  enter_phase starting
+  require_newest_data
+  begin_rewriting "$survivor"
+  require_lost_quorum
+  schedule_recovery "$survivor"
+  set_data_aside "$(except "$volumes" "$survivor")"
+  finish_rewriting
 fi
 start_new_cluster

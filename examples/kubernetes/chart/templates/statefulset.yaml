@@ -22,15 +22,36 @@ spec:
       {{- end }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ ternary 1 (add 30 .Values.preStopSeconds) .Values.maintenance }}
+      terminationGracePeriodSeconds: {{ add 30 .Values.preStopSeconds }}
       {{- include "quorate.replicaPlacement" . | nindent 6 }}
+      initContainers:
+        # Exits at once, unless the scripts have put this pod in maintenance mode. Then it keeps the
+        # replica from starting, and the scripts use it to work on the volume.
+        - name: maintenance
+          {{- include "quorate.container" . | nindent 10 }}
+          command:
+            - sh
+            - -ec
+            - |
+              case " $MAINTENANCE " in *" all "* | *" $POD_NAME "*) ;; *) exit 0 ;; esac
+              echo "In maintenance mode. Run scripts/status.sh to find out why."
+              trap 'exit 1' TERM
+              touch /tmp/idle
+              sleep infinity &
+              wait $!
+          resources: {{ toJson .Values.resources }}
+          env:
+            - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: TLS_SERVER_NAME, value: {{ .Values.tls.serverName | quote }} }
+            - name: MAINTENANCE
+              valueFrom: { configMapKeyRef: { name: {{ include "quorate.fullname" . }}-control, key: maintenance, optional: true } }
+          volumeMounts:
+            {{- include "quorate.volumeMounts" . | nindent 12 }}
+            - { name: data, mountPath: /data }
       containers:
         - name: replica
           {{- include "quorate.container" . | nindent 10 }}
           {{- include "quorate.http" . | nindent 10 }}
-          {{- if .Values.maintenance }}
-          command: [sleep, infinity]
-          {{- end }}
           resources: {{ toJson .Values.resources }}
           env:
             {{- include "quorate.env" . | nindent 12 }}

@@ -23,11 +23,11 @@ for argument in "$@"; do
     --dry-run*) fail 'the scripts have no dry run: use "helm upgrade --dry-run=server"' ;;
   esac
 done
-for program in kubectl helm jq openssl tar; do
+for program in kubectl jq openssl tar; do
   command -v "$program" >/dev/null || fail "$program is not installed"
 done
 
-is_confirmed=false
+is_confirmed=false advice=''
 if [[ ${1-} == --yes ]]; then
   is_confirmed=true
   shift
@@ -58,6 +58,7 @@ confirm() {
 
 # wait_for DESCRIPTION COMMAND...: retries COMMAND, and shows its output when that changes.
 # `set -e` does not apply inside COMMAND, which must check each of its own steps.
+# A caller can set `advice`, which is printed after a timeout.
 wait_for() {
   local description=$1 deadline=$((SECONDS + TIMEOUT_SECONDS)) output previous=''
   shift
@@ -67,7 +68,7 @@ wait_for() {
     previous=$output
     ((SECONDS < deadline)) ||
       fail "timed out waiting for $description. Look for the cause with status.sh," \
-        '"kubectl describe pod" and "kubectl logs", then run this script again.'
+        "\"kubectl describe pod\" and \"kubectl logs\", then run this script again.${advice:+$'\n'$advice}"
     sleep 2
   done
 }
@@ -98,35 +99,45 @@ set_control() {
 
 # Sets `replicas` and `pods` from the StatefulSet. The cluster's membership may differ from them.
 load_release() {
-  replicas=$(kubectl get statefulset "$RELEASE" -o 'jsonpath={.spec.replicas}') ||
+  replicas=$(kubectl get statefulset "$RELEASE" -o json | jq '.spec.replicas // 1') ||
     fail "cannot read release $RELEASE in namespace $NAMESPACE"
   pods=$(pod_names "$replicas")
 }
 
-# pods_except POD...
-pods_except() {
-  local pod
-  for pod in $pods; do [[ " $* " == *" $pod "* ]] || echo "$pod"; done
+# contains LIST WORD
+contains() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
+
+# except LIST OTHER_LIST...: prints the words that are only in LIST, one per line.
+except() {
+  local word
+  for word in $1; do contains "${*:2}" "$word" || echo "$word"; done
 }
 
+# pods_except POD...
+pods_except() { except "$pods" "$@"; }
+
+# require_pod_name NAME [PODS]
 require_pod_name() {
-  grep -Fqx -- "$1" <<<"$pods" || fail "expected one of ${pods//$'\n'/, }, got $1"
+  local names=${2:-$pods}
+  grep -Fqx -- "$1" <<<"$names" || fail "expected one of ${names//$'\n'/, }, got $1"
 }
 
 # Sets `procedure` and `phase` from the record of the last restore or recovery, if there is one.
 load_procedure() {
-  local record
-  record=$(kubectl get configmap "$RELEASE-procedure" --ignore-not-found \
-    -o 'jsonpath={.data.phase} {.data.procedure}')
-  read -r phase procedure <<<"$record"
+  procedure=$(control procedure)
+  phase=$(control phase)
 }
 
 require_no_unfinished_procedure() {
-  local bootstrap maintenance
+  local bootstrap abandoned
   bootstrap=$(control bootstrap)
   [[ ! $bootstrap =~ pending|true ]] || fail 'bootstrapping is unfinished: run bootstrap.sh'
   load_procedure
-  [[ ${phase:-finished} == finished ]] || fail "\"$procedure\" is unfinished: run it again"
+  [[ $phase != starting ]] || fail "\"$procedure\" is unfinished: run it again"
+  [[ ${phase:-finished} == finished ]] ||
+    fail "\"$procedure\" is unfinished: run it again, or run cancel.sh"
+  abandoned=$(control abandoned)
+  [[ -z $abandoned ]] || fail "some volumes were abandoned: run \"replace-volume.sh $abandoned\""
 }
 
 # helm_upgrade HELM_FLAG...: changes the given values and keeps all others.
@@ -148,16 +159,19 @@ set_guarded_value() {
 
 # --- The CLI ---
 
+# The container in which the CLI runs: `maintenance` while the replicas are stopped.
+container=replica
+
 # quorate POD ARGUMENT...
-quorate() { kubectl exec "$1" -c replica -- "$CLI" "${@:2}"; }
+quorate() { kubectl exec "$1" -c "$container" -- "$CLI" "${@:2}"; }
 
 # quorate_stdin POD ARGUMENT...: forwards standard input.
-quorate_stdin() { kubectl exec -i "$1" -c replica -- "$CLI" "${@:2}"; }
+quorate_stdin() { kubectl exec -i "$1" -c "$container" -- "$CLI" "${@:2}"; }
 
 # quorate_tls POD ARGUMENT...: authenticates with the pod's certificate.
 quorate_tls() {
   # shellcheck disable=SC2016 # The pod's shell expands these variables.
-  kubectl exec "$1" -c replica -- sh -c 'exec "$@" --tls-server-name "$TLS_SERVER_NAME"' sh \
+  kubectl exec "$1" -c "$container" -- sh -c 'exec "$@" --tls-server-name "$TLS_SERVER_NAME"' sh \
     "$CLI" "${@:2}" --tls-ca /tls/ca.crt --tls-cert /tls/tls.crt --tls-key /tls/tls.key
 }
 
@@ -205,7 +219,8 @@ are_ready() {
       elif $objects[.].metadata.deletionTimestamp then "\(.) is terminating"
       elif any($objects[.].status.conditions[]?; .type == "Ready" and .status == "True") then empty
       else "\(.) is not ready (\($objects[.].status
-        | .containerStatuses[0].state.waiting.reason // .phase))" end'
+        | first((.initContainerStatuses, .containerStatuses)[0].state.waiting.reason // empty)
+          // .phase))" end'
 }
 
 # are_serving PODS [strict]: PODS are up-to-date voters that form a quorum without anyone else.
@@ -260,13 +275,6 @@ restart_pod() {
   kubectl delete pod "$1" --ignore-not-found --wait=false >/dev/null
 }
 
-# Restarts all outdated pods at once.
-restart_outdated_pods() {
-  local pod
-  find_outdated_pods
-  for pod in $outdated; do restart_pod "$pod"; done
-}
-
 # Restarts each outdated pod while all other replicas are serving. Pods that are already unready
 # restart first, without that check: they may need the new template to start at all.
 rolling_restart() {
@@ -287,14 +295,18 @@ rolling_restart() {
 # start_tools_pod VOLUME_JSON: starts an idle pod with the release's image and that volume at /data,
 # for work that must not depend on a running replica. Sets `tools_pod`.
 start_tools_pod() {
-  tools_pod=$(kubectl get statefulset "$RELEASE" -o json | jq --argjson volume "$1" '{
-    apiVersion: "v1", kind: "Pod", metadata: {generateName: "\(.metadata.name)-tools-"},
-    spec: (.spec.template.spec | del(.topologySpreadConstraints)
-      | .restartPolicy = "Never" | .terminationGracePeriodSeconds = 1
-      | .volumes += [{name: "data"} + $volume]
-      | .containers[0] |= (del(.readinessProbe, .lifecycle) | .command = ["sleep", "7200"]))
-  }' | kubectl create -f - -o name)
-  trap stop_tools_pod EXIT
+  tools_pod=$(kubectl get statefulset "$RELEASE" -o json |
+    jq --argjson volume "$1" --arg container "$container" '{
+      apiVersion: "v1", kind: "Pod",
+      metadata: {generateName: "\(.metadata.name)-tools-", labels: {"quorate/tools": .metadata.name}},
+      spec: (.spec.template.spec
+        | del(.initContainers, .topologySpreadConstraints, .affinity.podAntiAffinity)
+        | .restartPolicy = "Never" | .terminationGracePeriodSeconds = 1
+        | .volumes += [{name: "data"} + $volume]
+        | .containers[0] |= (del(.readinessProbe, .lifecycle)
+          | .name = $container | .command = ["sleep", "7200"]))
+    }' | kubectl create -f - -o name)
+  trap stop_tools_pods EXIT
   wait_for "$tools_pod to start" is_tools_pod_running
 }
 
@@ -303,4 +315,5 @@ is_tools_pod_running() {
     input.status | select(.phase != "Running") | .containerStatuses[0].state.waiting.reason // .phase'
 }
 
-stop_tools_pod() { kubectl delete "$tools_pod" --ignore-not-found --wait=false >/dev/null; }
+# Includes any that a killed script has left behind, because they would keep their volumes in use.
+stop_tools_pods() { kubectl delete pods -l "quorate/tools=$RELEASE" --wait=false >/dev/null; }

@@ -1,38 +1,83 @@
-# shellcheck shell=bash disable=SC2154 # common.sh sets the variables.
-# Offline work on the volumes, for restores and recovery.
+# shellcheck shell=bash disable=SC2034,SC2154 # It shares variables with the other files.
+# Offline work on the volumes, for restores and recovery. It uses these keys of RELEASE-control:
 #
-# Each phase is recorded in the ConfigMap RELEASE-procedure before it begins:
-#   stopping   No volume has been changed yet, so cancel.sh can restart the old cluster.
-#   rewriting  All replicas are stopped, so this phase can safely be repeated.
-#   starting   The new cluster may have accepted writes. A rerun must not touch the volumes.
-#   finished
+#   maintenance  The pods that idle in their init container instead of starting a replica, or "all".
+#   abandoned    The pods that must stay in maintenance mode until their volumes are replaced.
+#   procedure    The last restore or recovery.
+#   aside        The directory to which it moves each volume's data.
+#   survivor     The pod on which it runs `quorate recover`.
+#   phase        stopping   No volume has been changed.
+#                rewriting  No replica has run since the changes began, so they can be rolled back.
+#                starting   The new cluster may have accepted writes. A rerun must keep them.
+#                finished
 
 DATA_DIR=/data/replica
+# How long to wait for a pod that may never start.
+PATIENCE_SECONDS=30
+# By ordinal, the temporary pods that mount the volumes that have no pod.
+tools_pods=()
 
-# enter_phase PHASE
-enter_phase() {
-  phase=$1
-  kubectl create configmap "$RELEASE-procedure" --dry-run=client -o json \
-    --from-literal "procedure=$procedure" --from-literal "phase=$phase" |
-    kubectl apply -f - >/dev/null
+# load_volumes ABANDONED_POD...: sets `volumes`, `held` and `abandoned`, all as lists of pod names.
+# After an interrupted scale-down, some of the volumes have no pod.
+load_volumes() {
+  local pod claims
+  claims=$(kubectl get pvc -l "$REPLICA_LABELS" -o name)
+  held=$(control abandoned)
+  volumes=$(printf '%s\n' "$pods" "$claims" "${held// /$'\n'}" | sed 's|.*/data-||; /^$/d' | sort -u)
+  for pod in "$@"; do require_pod_name "$pod" "$volumes"; done
+  abandoned="$* $held"
 }
 
-# set_maintenance true|false: recreates all pods that are not yet in that mode.
-set_maintenance() {
-  set_guarded_value "maintenance=$1"
-  restart_outdated_pods
+# --- Stopping and starting ---
+
+# Prints each pod's name and state.
+pod_states() {
+  kubectl get statefulset,pods -l "$REPLICA_LABELS" -o json | jq -r '
+    def is($type): any(.status.conditions[]?; .type == $type and .status == "True");
+    (.items[] | select(.kind == "StatefulSet").status.updateRevision) as $revision
+    | .items[] | select(.kind == "Pod")
+    | [.status.initContainerStatuses[]? | select(.name == "maintenance").state][0] as $init
+    | .metadata.name + " " +
+      if .metadata.deletionTimestamp then "terminating"
+      elif $init.running then "initializing"
+      elif .metadata.labels["controller-revision-hash"] != $revision and (is("Ready") | not)
+        then "outdated"
+      elif is("Initialized") then "started"
+      else "pending (\($init.waiting.reason // .status.conditions[0].reason // "no status"))" end'
 }
 
-are_all_idle() {
-  # shellcheck disable=SC2016
-  kubectl get pods,pvc -l "$REPLICA_LABELS" -o json | check --arg pods "$pods" '
-    input.items | map(select(.kind == "Pod")) as $found
-    | (.[].metadata | select(.deletionTimestamp) | "\(.name) is terminating"),
-      ((($pods | split("\n")) - [$found[].metadata.name])[] | "\(.) does not exist"),
-      ($found[]
-        | select(.status.phase != "Running" or
-          all(.spec.containers[]; .command != ["sleep", "infinity"]))
-        | "\(.metadata.name) is not idle yet")'
+is_idle() { kubectl exec "$1" -c maintenance -- test -e /tmp/idle 2>/dev/null; }
+
+# are_pods_switched MAINTENANCE GIVE_UP_SECONDS: recreates each pod that is in the wrong mode.
+# That can take several attempts, because a node may start a pod with an outdated ConfigMap.
+are_pods_switched() {
+  local states pod state wanted result=0
+  states=$(pod_states) || return 1
+  for pod in $pods; do
+    state=$(sed -n "s/^$pod //p" <<<"$states")
+    if [[ $state == initializing ]] && is_idle "$pod"; then state=idle; fi
+    if contains "$1" all || contains "$1" "$pod"; then wanted=idle; else wanted=started; fi
+    case $state in
+      "$wanted") continue ;;
+      idle | started | outdated) restart_pod "$pod" ;;
+      pending*)
+        if contains "$held" "$pod"; then continue; fi
+        if ((SECONDS >= $2)) && { [[ $wanted == started ]] || contains "$abandoned" "$pod"; }; then
+          continue
+        fi
+        echo "$pod is $state"
+        ;;
+      *) echo "$pod is ${state:-missing}" ;;
+    esac
+    result=1
+  done
+  return $result
+}
+
+switch_pods() {
+  local maintenance
+  maintenance=$(control maintenance)
+  wait_for "$1" are_pods_switched "$maintenance" $((SECONDS + PATIENCE_SECONDS))
 }
 
 is_accepting_writes() {
@@ -47,44 +92,154 @@ is_accepting_writes() {
 
 can_recreate_pods() {
   are_volumes_kept || return 1
-  kubectl get pods -l "$REPLICA_LABELS" -o json | check '
-    input.items[]
-    | if .metadata.deletionTimestamp then "\(.metadata.name) is terminating"
-      else select(.spec.nodeName == null) | "\(.metadata.name) is not scheduled" end'
+  # shellcheck disable=SC2016
+  kubectl get pods -l "$REPLICA_LABELS" -o json | check --arg abandoned "$abandoned" '
+    input.items[] | .metadata.name as $name
+    | if .metadata.deletionTimestamp then "\($name) is terminating"
+      else select(.spec.nodeName == null and ($name | IN($abandoned | splits("\\s")) | not))
+        | "\($name) is not scheduled" end'
 }
 
+# Stops all replicas for `procedure`, and rolls back any unfinished changes to the volumes.
 stop_replicas() {
+  local pod maintenance
+  local advice="If a pod's volume is unusable, add that pod to the arguments to abandon it.
+If a pod stays terminating because its node is dead, power the node off and delete it.
+If the image cannot start, correct it with upgrade.sh or your GitOps tool."
   wait_for 'all pods to be safe to recreate' can_recreate_pods
-  [[ $phase == rewriting ]] || enter_phase stopping
+  [[ $phase == rewriting ]] || phase=stopping
+  maintenance=$(control maintenance)
   log 'Stopping all replicas'
-  set_maintenance true
-  wait_for 'all pods to be idle' are_all_idle
+  set_control "procedure=$procedure" "phase=$phase" "maintenance=all ${maintenance#all }"
+  switch_pods 'all pods to be idle'
+  container=maintenance
+  stop_tools_pods
+  for pod in $(except "$volumes" "$pods" "$abandoned"); do
+    start_tools_pod "{\"persistentVolumeClaim\": {\"claimName\": \"data-$pod\"}}"
+    tools_pods[${pod##*-}]=$tools_pod
+  done
+  if [[ $phase == rewriting ]]; then roll_back "$volumes"; fi
 }
 
-# Requires that no volume has been changed.
+# Requires the phase `stopping`.
 cancel_procedure() {
-  enter_phase stopping
-  set_maintenance false
-  kubectl delete configmap "$RELEASE-procedure" >/dev/null
-  log 'Cancelled. The replicas are starting with their data unchanged.'
+  local maintenance
+  maintenance=$(control maintenance)
+  set_control "maintenance=${maintenance#all }"
+  switch_pods 'the pods to leave maintenance mode'
+  set_control procedure= phase=
+  log 'Cancelled. The replicas are starting with their previous data.'
 }
+
+refuse() {
+  cancel_procedure
+  fail "$@"
+}
+
+finish_rewriting() { set_control phase=starting "abandoned=$held" "maintenance=$held"; }
 
 start_new_cluster() {
+  local advice='If a volume has failed, use replace-volume.sh. If it had the only copy of the data,
+use recover.sh with another survivor, or restore.sh.'
   log 'Starting all replicas'
-  set_maintenance false
-  wait_for_all_replicas
-  enter_phase finished
-  log "Done. Any previous data is in $DATA_DIR/aside on each volume until you delete it."
+  container=replica
+  switch_pods 'the pods to leave maintenance mode'
+  pods=$(except "$pods" "$held")
+  wait_for "all $(grep -c . <<<"$pods") replicas to serve" are_serving "$pods"
+  set_control phase=finished aside= survivor=
+  log 'Done. Any previous data is in /data/aside on each volume until you delete it.'
+  [[ -z $held ]] || log "To start the remaining replicas, run \"replace-volume.sh $held\"."
 }
 
-# set_data_aside POD
+# --- The stopped volumes ---
+
+# host POD: prints the pod in which that volume is mounted.
+host() { echo "${tools_pods[${1##*-}]:-$1}"; }
+
+# on_volume POD SCRIPT
+on_volume() { kubectl exec "$(host "$1")" -c maintenance -- sh -ec "$2"; }
+
+# last_entry POD: prints "TERM INDEX" from the log or newest snapshot, or nothing without data.
+last_entry() {
+  local entry snapshots
+  entry=$(quorate "$(host "$1")" log "$DATA_DIR" --last 1 --json |
+    jq -r '.entries[] | "\(.term) \(.index)"') || return 1
+  # Snapshots are named TERM-INDEX-TIME.
+  snapshots=$(on_volume "$1" "ls $DATA_DIR/snapshots" |
+    sed -En 's/^([0-9]+)-([0-9]+)-[0-9]+$/\1 \2/p') || return 1
+  newest_of "$entry" "$snapshots"
+}
+
+newest_of() { printf '%s\n' "$@" | sort -k1,1n -k2,2n | tail -n 1; }
+
+# read_volumes PODS [UNVERIFIED_POD]: sets `entries` to one line "TERM INDEX POD" for each volume
+# that has data, and `corrupt` to the pods whose volumes cannot be read.
+read_volumes() {
+  local pod files entry
+  entries='' corrupt=''
+  for pod in $1; do
+    log "Verifying the volume of $pod"
+    if files=$(on_volume "$pod" "[ ! -e $DATA_DIR ] || ls $DATA_DIR") && [[ -z $files ]]; then
+      continue
+    elif { [[ $pod == "${2-}" ]] || quorate "$(host "$pod")" verify "$DATA_DIR" >&2; } &&
+      entry=$(last_entry "$pod"); then
+      [[ -z $entry ]] || entries+="$entry $pod"$'\n'
+    else
+      corrupt+=" $pod"
+    fi
+  done
+}
+
+# hold POD: keeps an abandoned pod from starting with data that the scripts could not put in order.
+hold() {
+  contains "$abandoned" "$1" ||
+    fail "cannot change the volume of $1. To abandon it, add $1 to the arguments."
+  log "$1 stays in maintenance mode"
+  contains "$held" "$1" || held="${held:+$held }$1"
+}
+
+# begin_rewriting SURVIVOR: SURVIVOR is empty for a restore. From now on, the cluster has existed.
+begin_rewriting() {
+  aside=/data/aside/$(date -u +%Y%m%dT%H%M%SZ)
+  set_control phase=rewriting "aside=$aside" "survivor=$1" bootstrap=false
+}
+
+# schedule_recovery POD: at its next start, that replica becomes the only member of a new cluster.
+schedule_recovery() {
+  local output
+  output=$(quorate_tls "$1" recover "$DATA_DIR" --yes 2>&1) ||
+    fail "cannot recover $1: $output"$'\n''Run this script again, or run cancel.sh.'
+}
+
+# set_data_aside PODS: moves each data directory with one atomic rename.
 set_data_aside() {
-  local output cluster_id
-  log "Setting aside the data of $1"
-  kubectl exec "$1" -c replica -- mkdir -p -m 700 "$DATA_DIR"
-  # If the volume has data, this attempt is refused with the cluster ID that confirms the reset.
-  if output=$(quorate_tls "$1" reset "$DATA_DIR" 2>&1); then return; fi
-  [[ $output =~ --accept-data-loss[[:space:]]+([[:alnum:]]+) ]] || fail "cannot reset $1: $output"
-  cluster_id=${BASH_REMATCH[1]}
-  quorate_tls "$1" reset "$DATA_DIR" --accept-data-loss "$cluster_id" | sed -n '/^moved:/p'
+  local pod
+  for pod in $1; do
+    log "Setting aside the data of $pod"
+    if on_volume "$pod" "umask 077; mkdir -p $DATA_DIR /data/aside; mv -T $DATA_DIR $aside
+      sync /data /data/aside"; then
+      held=$(except "$held" "$pod" | xargs)
+    else
+      hold "$pod"
+    fi
+  done
+}
+
+# roll_back PODS: puts back the data that was set aside. What it deletes in exchange is a copy of a
+# backup on which no replica has run, or a directory without data.
+roll_back() {
+  local pod output survivor
+  aside=$(control aside)
+  survivor=$(control survivor)
+  log 'Rolling back the unfinished changes to the volumes'
+  for pod in $1; do
+    on_volume "$pod" "[ -e '$aside' ] || exit 0
+      rm -rf $DATA_DIR; mv -T $aside $DATA_DIR; sync /data /data/aside" || hold "$pod"
+    if [[ $pod == "$survivor" ]] && ! on_volume "$pod" "test ! -e $DATA_DIR/raft" 2>/dev/null; then
+      output=$(quorate "$pod" recover "$DATA_DIR" --cancel 2>&1) ||
+        [[ $output == *'no recovery is pending'* ]] || hold "$pod"
+    fi
+  done
+  phase=stopping
+  set_control phase=stopping aside= survivor= "abandoned=$held" "maintenance=all $held"
 }
