@@ -13,20 +13,73 @@ const BOOTSTRAP_WINDOW_MS = 40_000;
 
 // The longest scenarios come first.
 
-it.concurrent('scales from 3 to 5 and back to 3', async (context) => {
+it.concurrent('scales from 3 to 5 and back to 3, even after kubectl scale', async (context) => {
   const release = await Release.install(context, 'scale');
-  await release.run('scale.sh 5');
+  await release.run(`kubectl scale statefulset cfg --replicas 5
+    kubectl wait pod/cfg-4 --for create --timeout 60s`);
+  expect(await release.run('status.sh 2>&1 || true')).toContain('3 voters, but 5 pods');
+  await release.run(`kubectl scale statefulset cfg --replicas 3
+    kubectl wait pod/cfg-3 pod/cfg-4 --for delete --timeout 120s`);
+  await expect(release.run('scale.sh --yes 5')).rejects.toThrow('--force-conflicts');
+  await expect(release.run('upgrade.sh')).rejects.toThrow('scaling is unfinished');
+  await release.run('scale.sh 5 --force-conflicts');
   await release.expectIntact(5);
 
-  await expect(release.run(`${HELM_UPGRADE} -f "$VALUES"`)).rejects.toThrow('has 5 replicas');
-  await expect(release.run('upgrade.sh --set replicas=3')).rejects.toThrow('has 5 replicas');
-  await expect(release.run('helm rollback cfg')).rejects.toThrow(/has no \d+ version/);
+  await expect(release.run(`${HELM_UPGRADE} -f "$VALUES"`)).rejects.toThrow('must have 5 replicas');
+  await expect(release.run('upgrade.sh --set replicas=3')).rejects.toThrow('must have 5 replicas');
 
-  await release.shell.interrupt('scale.sh --yes 3', /cfg-4 to stop/);
-  await expect(release.run('scale.sh 5')).rejects.toThrow('interrupted scale-down');
+  await release.shell.interrupt('scale.sh --yes 3', /to remove cfg-4/);
   await release.run('scale.sh --yes 3');
   await release.expectIntact(3);
   expect(await release.uids('pvc')).toHaveLength(3);
+});
+
+it.concurrent('survives a second fault during an interrupted scale-down', async (context) => {
+  const release = await Release.install(context, 'shrink', '--set replicas=5');
+  await release.shell.interrupt('scale.sh --yes 3', /to remove cfg-3/);
+  expect(await release.uids('pods')).toHaveLength(5);
+  expect(await release.get('pdb cfg', '.status.disruptionsAllowed')).toEqual(['0']);
+
+  // Two of the four voters are now down, but only one has lost its data.
+  await release.loseVolumes('cfg-0');
+  expect(await release.run('status.sh 2>&1 || true')).toContain('scaling is unfinished');
+  await release.run('scale.sh 5');
+  await release.expectIntact(5);
+
+  await release.shell.interrupt('scale.sh --yes 3', /to remove cfg-3/);
+  await release.loseVolumes('cfg-0');
+  await release.shell.interrupt('scale.sh --yes 3', /to remove cfg-3/);
+
+  // With a second lost volume, the quorum is gone permanently.
+  await release.loseVolumes('cfg-0', 'cfg-2');
+  await release.run('recover.sh --yes cfg-1; scale.sh --yes 3');
+  await release.expectIntact(3);
+});
+
+it.concurrent('bootstraps, scales and restarts without a Helm release', async (context) => {
+  const release = await Release.prepare(context, 'template');
+  const apply = (values: string) =>
+    release.run(`helm template cfg "$CHART" -f "$VALUES" --set ${values} | kubectl apply -f -`);
+  await apply('replicas=5');
+  await expect(release.run('install.sh')).rejects.toThrow('run bootstrap.sh');
+  await expect(release.run('bootstrap.sh')).rejects.toThrow('pass --yes');
+  await release.run('bootstrap.sh --yes');
+  await release.writeThrough('cfg-http');
+  await expect(release.run('bootstrap.sh --yes')).rejects.toThrow('has existed before');
+  await expect(release.run('upgrade.sh --set image=cfg:2')).rejects.toThrow('no Helm release');
+
+  await apply('replicas=3');
+  expect(await release.run('status.sh 2>&1 || true')).toContain('5 voters, but 3 pods');
+  await expect(release.run('upgrade.sh')).rejects.toThrow('5 voters, but 3 pods');
+  await release.shell.interrupt('scale.sh 5', /you to apply "replicas: 5"/);
+  await release.run('scale.sh --yes 3');
+  await release.expectIntact(3);
+
+  await apply('image=cfg:2');
+  await release.run('upgrade.sh');
+  const images = await release.get(`pods ${REPLICAS}`, '.spec.containers[0].image');
+  expect(images).toEqual(['cfg:2', 'cfg:2', 'cfg:2']);
+  await release.expectIntact(3);
 });
 
 it.concurrent('recovers with more voters than pods, although the survivor dies', async (context) => {
@@ -172,6 +225,7 @@ it.concurrent('waits for a scheduled backup after losing all volumes', async (co
 
   await release.loseVolumes(...PODS);
   await expect(release.run('TIMEOUT_SECONDS=1 install.sh')).rejects.toThrow('has existed before');
+  await expect(release.run('bootstrap.sh --yes')).rejects.toThrow('has existed before');
   await eventually('the replicas to explain why they wait', async () => {
     const logs = await Promise.all(PODS.map((pod) => release.run(`kubectl logs ${pod}`)));
     return logs.every((log) => log.includes('bootstrap'));
@@ -251,20 +305,40 @@ it.concurrent('rotates the certificate without a restart', async (context) => {
 it.concurrent('installs and reinstalls, but bootstraps only once', async (context) => {
   const release = await Release.prepare(context, 'install');
   const install = 'install.sh -f "$VALUES"';
-  await release.shell.interrupt(`${install} --set image=missing:1`, /replicas to serve/);
+  const permission = () => release.get('configmap cfg-control', '.data.bootstrap');
+  const broken = `${install} --set image=missing:1`;
+  await release.shell.interrupt(broken, /the cluster to form/);
+  await expect(release.run('status.sh')).rejects.toThrow('bootstrapping is unfinished');
+  await expect(release.run(`TIMEOUT_SECONDS=5 ${broken}`)).rejects.toThrow('timed out');
+  expect(await permission()).toEqual(['pending']);
   await release.run(install);
   await release.writeThrough('cfg-http');
 
-  const refusal = 'bootstrap cannot be enabled';
-  const flags = '-f "$VALUES" --set bootstrap=true';
-  await expect(release.run(`${HELM_UPGRADE} ${flags}`)).rejects.toThrow(refusal);
-  await expect(release.run('helm rollback cfg 1')).rejects.toThrow('has no 1 version');
+  await release.run('helm rollback cfg 1; kubectl get service cfg-http');
+  expect(await permission()).toEqual(['false']);
   await release.run(`helm uninstall cfg; kubectl delete pods ${REPLICAS} --ignore-not-found`);
-  await expect(release.run(`helm install cfg "$CHART" ${flags}`)).rejects.toThrow(refusal);
 
-  await release.run(install);
+  expect(await release.run(`${install} 2>&1`)).toContain('has existed before');
   await release.writeThrough('cfg-http');
   await release.expectIntact();
+
+  // A failed upgrade creates a CronJob of which the last deployed revision knows nothing.
+  const late = '--set backup.schedule=@yearly,backup.storage.className=missing';
+  await expect(release.run(`upgrade.sh ${late} --wait --timeout 3s`)).rejects.toThrow(
+    'Helm failed',
+  );
+  await expect(release.run('upgrade.sh --set image=cfg:1')).rejects.toThrow('scheduled backups');
+  await release.run('upgrade.sh --set backup.schedule=never');
+  expect(await release.get('cronjob cfg-backup', '.spec.suspend')).toEqual(['true']);
+});
+
+it.concurrent('does not bootstrap again if an unfinished installation loses its volumes', async (context) => {
+  const release = await Release.prepare(context, 'unfinished');
+  const install = 'install.sh -f "$VALUES" --set image=missing:1';
+  await release.shell.interrupt(install, /the cluster to form/);
+  await release.run(`helm uninstall cfg; kubectl delete pvc ${REPLICAS}`);
+  await expect(release.run(install)).rejects.toThrow('may have existed before');
+  expect(await release.get('configmap cfg-control', '.data.bootstrap')).toEqual(['false']);
 });
 
 it.concurrent('serves diskless workers in another namespace across a leader deletion', async (context) => {
@@ -283,6 +357,13 @@ it.concurrent('serves diskless workers in another namespace across a leader dele
   const status = await release.status();
   expect(status.term).toBeGreaterThan(term);
   expect(status.disklessWorkers).toBe(2);
+
+  // An autoscaler writes the same field.
+  const workers = `deployment cfg-workers -n ${namespace}`;
+  await release.run(`kubectl scale ${workers} --replicas 3`);
+  await expect(release.run('upgrade.sh --set image=cfg:1')).rejects.toThrow('workers.autoscaled');
+  await release.run('upgrade.sh --set workers.autoscaled=true');
+  expect(await release.get(workers, '.spec.replicas')).toEqual(['3']);
 });
 
 // Runs alone, because the pause affects every namespace.

@@ -4,7 +4,7 @@
 source "$(dirname "$0")/lib/common.sh"
 
 # An unfinished procedure is reported, but does not change the exit code.
-(require_no_unfinished_procedure) || true
+(require_no_unfinished_procedure && load_release && require_finished_scaling) || true
 
 running=$(running_pods)
 [[ -n $running ]] || fail "no replica of $RELEASE is running in namespace $NAMESPACE"

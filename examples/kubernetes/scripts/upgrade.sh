@@ -14,5 +14,6 @@ if (($# > 0)); then
 fi
 load_release
 require_no_unfinished_procedure
+require_finished_scaling
 rolling_restart
 log 'Done'

@@ -7,7 +7,7 @@
 {{- if not (has $replicas (list "3" "5")) }}
   {{- fail (printf "replicas must be 3 or 5, got %v" .Values.replicas) }}
 {{- end }}
-{{- $expected := $control.replicas | default $applied.replicas | default $replicas }}
+{{- $expected := $control.scalingTo | default $applied.replicas | default $replicas }}
 {{- if ne $replicas $expected }}
   {{- fail (printf "the cluster must have %s replicas, but these values specify %s: correct the values, or run \"scripts/scale.sh %s\"" $expected $replicas $replicas) }}
 {{- end }}

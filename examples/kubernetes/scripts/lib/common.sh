@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Settings, Helm access and health checks that all procedures share.
+# Settings and health checks that all procedures share.
 set -euo pipefail
 
 log() { echo "==> $*" >&2; }
@@ -34,17 +34,13 @@ if [[ ${1-} == --yes ]]; then
 fi
 
 TIMEOUT_SECONDS=${TIMEOUT_SECONDS:-600}
-CHART=$(dirname "$0")/../chart
 CLI=node_modules/.bin/quorate
 LOCAL_REPLICA=127.0.0.1:7400
 REPLICA_LABELS=app.kubernetes.io/instance=$RELEASE,app.kubernetes.io/component=replica
-export HELM_DRIVER=secret # The scripts look for Helm's revisions in Secrets.
-HELM_LABELS=owner=helm,name=$RELEASE
 # Pinned, so that switching contexts in another terminal cannot redirect a running procedure.
 export KUBE_CONTEXT=${KUBE_CONTEXT:-$(command kubectl config current-context 2>/dev/null || true)}
 
 kubectl() { command kubectl --context "$KUBE_CONTEXT" --namespace "$NAMESPACE" "$@"; }
-helm() { command helm --kube-context "$KUBE_CONTEXT" --namespace "$NAMESPACE" "$@"; }
 
 # confirm WARNING
 confirm() {
@@ -140,21 +136,18 @@ require_no_unfinished_procedure() {
   [[ -z $abandoned ]] || fail "some volumes were abandoned: run \"replace-volume.sh $abandoned\""
 }
 
-# helm_upgrade HELM_FLAG...: changes the given values and keeps all others.
-helm_upgrade() {
-  local pending labels="$HELM_LABELS,status in (pending-install,pending-upgrade,pending-rollback)"
-  pending=$(kubectl get secrets -l "$labels" -o name)
-  [[ -z $pending ]] || fail "another Helm operation is in progress. If it was killed, run" \
-    "\"kubectl -n $NAMESPACE delete $pending\", then run this script again."
-  helm upgrade "$RELEASE" "$CHART" --reset-then-reuse-values "$@" >/dev/null
-}
-
-# set_guarded_value NAME=VALUE: changes a value that the chart protects, and disables bootstrapping.
-set_guarded_value() {
-  helm_upgrade --set "$1"
-  # `helm rollback` bypasses the chart's checks, so no revision with the old value may remain.
-  kubectl delete secrets -l "$HELM_LABELS,status in (superseded,failed)" >/dev/null
-  load_release
+# Compares the membership with the number of pods, unless no replica can report it.
+require_finished_scaling() {
+  local running report voters target maintenance remedy='run "scale.sh 3" or "scale.sh 5"'
+  target=$(control scalingTo)
+  maintenance=$(control maintenance)
+  [[ -z $target$maintenance ]] || fail "scaling is unfinished: $remedy"
+  running=$(running_pods)
+  report=$(status_json "${running%%$'\n'*}") || return 0
+  voters=$(jq '[.servers[] | select(.isVoter)] | length' <<<"$report")
+  # Fewer than three voters are still forming the cluster.
+  ((voters < 3 || voters == replicas)) ||
+    fail "the cluster has $voters voters, but $replicas pods. Unless a replica is joining, $remedy."
 }
 
 # --- The CLI ---

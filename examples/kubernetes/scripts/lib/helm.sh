@@ -25,8 +25,8 @@ helm_upgrade() {
   echo "$output" >&2
   [[ $output != *'Apply failed with'*conflict* ]] ||
     fail 'another tool has changed the fields above. To overwrite them, run this script again with' \
-      '--force-conflicts as the last argument. If an autoscaler manages the workers, first run' \
-      '"upgrade.sh --set workers.autoscaled=true".'
+      '--force-conflicts as the last argument. If an autoscaler manages the workers, add' \
+      '"--set workers.autoscaled=true" instead.'
   fail 'Helm failed, and has not saved the values of this attempt. Correct the cause above, then' \
     'run this script again with all of those values.'
 }
