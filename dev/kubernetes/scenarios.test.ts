@@ -307,14 +307,17 @@ it.concurrent('installs and reinstalls, but bootstraps only once', async (contex
   const install = 'install.sh -f "$VALUES"';
   const permission = () => release.get('configmap cfg-control', '.data.bootstrap');
   const broken = `${install} --set image=missing:1`;
-  await release.shell.interrupt(broken, /the cluster to form/);
+  await release.shell.interrupt(`${broken},replicas=5`, /the cluster to form/);
   await expect(release.run('status.sh')).rejects.toThrow('bootstrapping is unfinished');
-  await expect(release.run(`TIMEOUT_SECONDS=5 ${broken}`)).rejects.toThrow('timed out');
+  await expect(release.run(`TIMEOUT_SECONDS=5 ${broken},replicas=3`)).rejects.toThrow(
+    'timed out waiting for the cluster to form',
+  );
   expect(await permission()).toEqual(['pending']);
   await release.run(install);
   await release.writeThrough('cfg-http');
 
-  await release.run('helm rollback cfg 1; kubectl get service cfg-http');
+  // Revision 2 was applied before the cluster existed.
+  await release.run('helm rollback cfg 2; kubectl get service cfg-http');
   expect(await permission()).toEqual(['false']);
   await release.run(`helm uninstall cfg; kubectl delete pods ${REPLICAS} --ignore-not-found`);
 

@@ -7,11 +7,8 @@ source "$(dirname "$0")/lib/common.sh"
 # The control key `bootstrap` is "pending" until the first cluster has formed, and "false" from then
 # on. It is "true", which allows the replicas to bootstrap, only while this script runs.
 
-# Prints the UIDs of the replicas' volume claims.
-volume_uids() {
-  local pod
-  for pod in $pods; do kubectl get pvc "data-$pod" -o 'jsonpath={.metadata.uid},' || return 1; done
-}
+# Identifies the volumes that exist with either replica count.
+volume_uids() { kubectl get pvc "data-$RELEASE-"{0,1,2} -o 'jsonpath={.items[*].metadata.uid}'; }
 
 # Restarts each replica that started before it was allowed to bootstrap.
 has_formed() {
@@ -50,7 +47,7 @@ if [[ -z $ready ]]; then
   volumes=$(volume_uids)
   # An interrupted attempt may have formed a cluster, which has since lost its volumes.
   previous_volumes=$(control bootstrapVolumes)
-  [[ $volumes == "$previous_volumes"* ]] ||
+  [[ -z $previous_volumes || $volumes == "$previous_volumes" ]] ||
     refuse 'the volumes have changed since the last attempt, so this cluster may have existed before.'
   trap withdraw_permission EXIT
   set_control bootstrap=true "bootstrapVolumes=$volumes"

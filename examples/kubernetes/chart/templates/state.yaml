@@ -8,7 +8,8 @@
   {{- fail (printf "replicas must be 3 or 5, got %v" .Values.replicas) }}
 {{- end }}
 {{- $expected := $control.scalingTo | default $applied.replicas | default $replicas }}
-{{- if ne $replicas $expected }}
+{{- /* Until the cluster has formed, the count may be corrected, such as for a lack of nodes. */}}
+{{- if and (ne $replicas $expected) (not (has $control.bootstrap (list "pending" "true"))) }}
   {{- fail (printf "the cluster must have %s replicas, but these values specify %s: correct the values, or run \"scripts/scale.sh %s\"" $expected $replicas $replicas) }}
 {{- end }}
 
