@@ -33,7 +33,7 @@ download() (
 
 # No registry is reachable, so this layer stands in for node:24-slim.
 build_base_layer() (
-  programs=(/usr/bin/{sh,cat,date,env,ls,mkdir,mv,rm,sleep,tail,xargs})
+  programs=(/usr/bin/{sh,cat,chmod,date,env,gzip,ls,mkdir,mv,rm,sleep,sync,tail,tar,xargs})
   mkdir -p "$LIVE"/image "$LIVE"/base/{etc,tmp,usr/local,usr/bin}
   cd "$LIVE/base"
   ln -s usr/bin bin

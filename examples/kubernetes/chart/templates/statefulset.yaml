@@ -36,7 +36,7 @@ spec:
               case " $MAINTENANCE " in *" all "* | *" $POD_NAME "*) ;; *) exit 0 ;; esac
               echo "In maintenance mode. Run scripts/status.sh to find out why."
               trap 'exit 1' TERM
-              touch /tmp/idle
+              : >/tmp/idle
               sleep infinity &
               wait $!
           resources: {{ toJson .Values.resources }}

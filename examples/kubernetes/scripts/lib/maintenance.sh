@@ -13,7 +13,7 @@
 
 DATA_DIR=/data/replica
 # How long to wait for a pod that may never start.
-PATIENCE_SECONDS=30
+PATIENCE_SECONDS=90
 # By ordinal, the temporary pods that mount the volumes that have no pod.
 tools_pods=()
 
@@ -43,10 +43,10 @@ pod_states() {
       elif .metadata.labels["controller-revision-hash"] != $revision and (is("Ready") | not)
         then "outdated"
       elif is("Initialized") then "started"
-      else "pending (\($init.waiting.reason // .status.conditions[0].reason // "no status"))" end'
+      else "pending (\($init.waiting.reason // .status.conditions[0].reason // "starting"))" end'
 }
 
-is_idle() { kubectl exec "$1" -c maintenance -- test -e /tmp/idle 2>/dev/null; }
+is_idle() { kubectl exec "$1" -c maintenance -- sh -c 'test -e /tmp/idle' 2>/dev/null; }
 
 # are_pods_switched MAINTENANCE GIVE_UP_SECONDS: recreates each pod that is in the wrong mode.
 # That can take several attempts, because a node may start a pod with an outdated ConfigMap.
@@ -61,9 +61,8 @@ are_pods_switched() {
       "$wanted") continue ;;
       idle | started | outdated) restart_pod "$pod" ;;
       pending*)
-        if contains "$held" "$pod"; then continue; fi
-        if ((SECONDS >= $2)) && { [[ $wanted == started ]] || contains "$abandoned" "$pod"; }; then
-          continue
+        if [[ $wanted == started ]] || contains "$abandoned" "$pod"; then
+          [[ $state != *Unschedulable* && $SECONDS -lt $2 ]] || continue
         fi
         echo "$pod is $state"
         ;;
