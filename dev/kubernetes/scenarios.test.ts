@@ -369,6 +369,33 @@ it.concurrent('serves diskless workers in another namespace across a leader dele
   expect(await release.get(workers, '.spec.replicas')).toEqual(['3']);
 });
 
+it.concurrent('runs as a dependency under another user ID, and takes a new volume size', async (context) => {
+  const release = await Release.prepare(context, 'parent');
+  const run = (line: string) => release.run(`export RELEASE=shop-cfg; ${line}`);
+  const dependency = `{name: quorate, version: 1.0.0, repository: 'file://$CHART', alias: cfg}`;
+  await run(`mkdir -p shop/templates
+    echo "{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [${dependency}]}" >shop/Chart.yaml
+    { echo cfg:; sed 's/^/  /' "$VALUES"; } >shop/values.yaml
+    kubectl create service clusterip shop --tcp 80 --dry-run=client -o yaml >shop/templates/web.yaml
+    helm dependency update shop
+    helm install shop ./shop --set cfg.tls.secretName=cfg-tls,cfg.storage.size=1Gi \\
+      --set cfg.podSecurityContext.runAsUser=1000680000,cfg.podSecurityContext.fsGroup=1000680000 \\
+      --set cfg.podSecurityContext.runAsGroup=null
+    bootstrap.sh --yes`);
+  await release.writeThrough('shop-cfg-http');
+  await expect(run('upgrade.sh --set image=cfg:2')).rejects.toThrow('no Helm release shop-cfg');
+
+  const uids = await release.uids('pods,pvc');
+  const grow = 'helm upgrade shop ./shop --reset-then-reuse-values --set cfg.storage.size=2Gi';
+  await expect(run(grow)).rejects.toThrow('Forbidden');
+  await run(`kubectl delete statefulset shop-cfg --cascade=orphan; ${grow}; upgrade.sh`);
+  expect(await release.uids('pods,pvc')).toEqual(uids);
+  await run('replace-volume.sh --yes shop-cfg-2');
+  const sizes = await release.get(`pvc ${REPLICAS}`, '.spec.resources.requests.storage');
+  expect(sizes).toEqual(['1Gi', '1Gi', '2Gi']);
+  await release.expectAllWrites(REPLICAS, 3);
+});
+
 // Runs alone, because the pause affects every namespace.
 it('loses no data while the controller manager is paused', async (context) => {
   const release = await Release.install(context, 'paused');

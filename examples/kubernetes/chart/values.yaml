@@ -32,7 +32,7 @@ topologyKey: kubernetes.io/hostname
 # there. An override replaces the setting, except that security contexts are merged field by field.
 nodeSelector: {}
 tolerations: []
-# For replicas, the chart adds the rule that keeps them on separate nodes.
+# Replicas stay on separate nodes whatever you set here.
 affinity: {}
 # Additional environment variables, as in a container spec: [{ name: LOG_LEVEL, value: debug }].
 env: []

@@ -7,7 +7,9 @@ source "$(dirname "$0")/lib/common.sh"
 name=${1-}
 [[ ! -e $name ]] || fail "$name already exists"
 kubectl get pvc "$RELEASE-backups" >/dev/null || fail 'found no backup volume: is backup.schedule set?'
-start_tools_pod "{\"persistentVolumeClaim\": {\"claimName\": \"$RELEASE-backups\"}}"
+# The volume may be on a node that only the backup job can use.
+template=$(kubectl get cronjob "$RELEASE-backup" --ignore-not-found -o 'jsonpath={.spec.jobTemplate.spec.template}')
+start_tools_pod "{\"persistentVolumeClaim\": {\"claimName\": \"$RELEASE-backups\"}}" "$template"
 
 if [[ -z $name ]]; then
   kubectl exec "$tools_pod" -c replica -- ls /data | grep '\.tar\.gz$' || fail 'there are no backups'

@@ -51,31 +51,27 @@ ones. Takes (list $ SECTION).
 {{- toJson $values }}
 {{- end }}
 
-{{/* Keeps replicas apart, in addition to the user's own affinity rules. */}}
+{{/*
+Keeps replicas apart. While fewer than `minDomains` nodes or zones are eligible, the scheduler counts
+the missing ones as empty, so that a drain cannot make it put a second replica on a node.
+*/}}
 {{- define "quorate.replicaPlacement" -}}
-{{- $node := "kubernetes.io/hostname" }}
-{{- $selector := dict "matchLabels" (include "quorate.labels" (list . "replica") | fromYaml) }}
-{{- $affinity := deepCopy (.Values.affinity | default dict) }}
+{{- $minDomains := dict .Values.topologyKey 1 }}
 {{- if not .Values.allowSharedNodes }}
-  {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
-  {{- $rules := $affinity.podAntiAffinity | default dict }}
-  {{- $term := dict "topologyKey" $node "labelSelector" $selector }}
-  {{- $_ := set $rules $required (append (get $rules $required | default list) $term) }}
-  {{- $_ := set $affinity "podAntiAffinity" $rules }}
+  {{- $_ := set $minDomains .Values.topologyKey 3 }}
+  {{- /* No cluster has more than five replicas. */}}
+  {{- $_ := set $minDomains "kubernetes.io/hostname" 5 }}
 {{- end -}}
-affinity: {{ toJson $affinity }}
-{{- if or .Values.allowSharedNodes (ne .Values.topologyKey $node) }}
 topologySpreadConstraints:
-  - maxSkew: 1
-    topologyKey: {{ .Values.topologyKey }}
+  {{- range $key, $count := $minDomains }}
+  - topologyKey: {{ quote $key }}
+    maxSkew: 1
+    minDomains: {{ $count }}
     whenUnsatisfiable: DoNotSchedule
     nodeTaintsPolicy: Honor
-    {{- if not .Values.allowSharedNodes }}
-    # Otherwise, draining one of three zones would move a majority into one of the other two.
-    minDomains: 3
-    {{- end }}
-    labelSelector: {{ toJson $selector }}
-{{- end }}
+    labelSelector:
+      matchLabels: {{- include "quorate.labels" (list $ "replica") | nindent 8 }}
+  {{- end }}
 {{- end }}
 
 {{- define "quorate.pod" -}}
@@ -89,6 +85,9 @@ nodeSelector: {{ toJson . }}
 {{- end }}
 {{- with .Values.tolerations }}
 tolerations: {{ toJson . }}
+{{- end }}
+{{- with .Values.affinity }}
+affinity: {{ toJson . }}
 {{- end }}
 securityContext: {{ toJson .Values.podSecurityContext }}
 {{- end }}
@@ -113,7 +112,7 @@ securityContext: {{ toJson .Values.containerSecurityContext }}
 - { name: PEERS, value: {{ include "quorate.peers" . | quote }} }
 - { name: TLS_SERVER_NAME, value: {{ .Values.tls.serverName | quote }} }
 {{- range .Values.env }}
-  {{- if has .name (list "BOOTSTRAP" "CLUSTER" "DATA_DIR" "PEERS" "POD_IP" "POD_NAME" "ROLE" "TLS_SERVER_NAME") }}
+  {{- if has .name (list "BOOTSTRAP" "CLUSTER" "DATA_DIR" "MAINTENANCE" "PEERS" "POD_IP" "POD_NAME" "ROLE" "TLS_SERVER_NAME") }}
     {{- fail (printf "env must not contain %s, because the chart sets it" .name) }}
   {{- end }}
 - {{ toJson . }}

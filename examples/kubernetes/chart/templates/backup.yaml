@@ -40,7 +40,6 @@ spec:
           {{- end }}
         spec:
           {{- include "quorate.pod" $pod | nindent 10 }}
-          affinity: {{ toJson $pod.Values.affinity }}
           restartPolicy: Never
           containers:
             - name: backup

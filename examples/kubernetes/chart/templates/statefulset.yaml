@@ -41,8 +41,8 @@ spec:
               wait $!
           resources: {{ toJson .Values.resources }}
           env:
+            {{- include "quorate.env" . | nindent 12 }}
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: TLS_SERVER_NAME, value: {{ .Values.tls.serverName | quote }} }
             - name: MAINTENANCE
               valueFrom: { configMapKeyRef: { name: {{ include "quorate.fullname" . }}-control, key: maintenance, optional: true } }
           volumeMounts:

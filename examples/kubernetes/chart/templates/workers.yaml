@@ -21,7 +21,6 @@ spec:
       {{- end }}
     spec:
       {{- include "quorate.pod" $pod | nindent 6 }}
-      affinity: {{ toJson $pod.Values.affinity }}
       containers:
         - name: worker
           {{- include "quorate.container" $pod | nindent 10 }}

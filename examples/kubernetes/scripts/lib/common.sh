@@ -60,6 +60,7 @@ wait_for() {
   shift
   log "Waiting for $description"
   until output=$("$@" 2>&1); do
+    if [[ $output =~ Pending|scheduled ]]; then output+=$(echo && are_scheduled) || true; fi
     [[ $output == "$previous" ]] || echo "    $output" >&2
     previous=$output
     ((SECONDS < deadline)) ||
@@ -194,6 +195,18 @@ check() {
   return 1
 }
 
+# Prints the scheduler's reason for each replica or temporary pod that it cannot place.
+are_scheduled() {
+  # shellcheck disable=SC2016
+  kubectl get pods --field-selector spec.nodeName= -o json | check --arg release "$RELEASE" '
+    [input.items[] | .metadata.name as $pod | select($pod | test("^\($release)-([0-9]+$|tools-)"))
+      | .status.conditions[]? | select(.reason == "Unschedulable")
+      | "\($pod) cannot be scheduled: \(.message | split(". ")[0])"]
+    | .[], (select(any(contains("topology spread")))
+      | "each replica needs its own node: add or uncordon one, or set allowSharedNodes=true " +
+        "(see docs/operations/deployment.md#replica-placement)")'
+}
+
 # A deleted claim keeps its data only until its pod stops.
 are_volumes_kept() {
   kubectl get pvc -l "$REPLICA_LABELS" -o json | check '
@@ -285,14 +298,18 @@ rolling_restart() {
   wait_for_all_replicas
 }
 
-# start_tools_pod VOLUME_JSON: starts an idle pod with the release's image and that volume at /data,
-# for work that must not depend on a running replica. Sets `tools_pod`.
+# start_tools_pod VOLUME_JSON [POD_TEMPLATE_JSON]: starts an idle pod with the release's image and
+# that volume at /data, for work that must not depend on a running replica. It takes its placement,
+# user and annotations from the template, by default the replicas'. Sets `tools_pod`.
 start_tools_pod() {
   tools_pod=$(kubectl get statefulset "$RELEASE" -o json |
-    jq --argjson volume "$1" --arg container "$container" '{
+    jq --argjson volume "$1" --argjson template "${2:-null}" --arg container "$container" '
+    ($template // .spec.template) as $template | {
       apiVersion: "v1", kind: "Pod",
-      metadata: {generateName: "\(.metadata.name)-tools-", labels: {"quorate/tools": .metadata.name}},
-      spec: (.spec.template.spec
+      metadata: {generateName: "\(.metadata.name)-tools-", labels: {"quorate/tools": .metadata.name},
+        annotations: $template.metadata.annotations},
+      spec: (.spec.template.spec + ($template.spec | {nodeSelector, tolerations, affinity, securityContext})
+        | .containers[0].securityContext = $template.spec.containers[0].securityContext
         | del(.initContainers, .topologySpreadConstraints, .affinity.podAntiAffinity)
         | .restartPolicy = "Never" | .terminationGracePeriodSeconds = 1
         | .volumes += [{name: "data"} + $volume]
