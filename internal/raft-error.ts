@@ -127,6 +127,7 @@ export type RaftErrorCode =
   | 'ERR_UNAUTHENTICATED'
   // Replicas
   | 'ERR_ID_IN_USE'
+  | 'ERR_MEMBERSHIP_MISMATCH'
   | 'ERR_LOCK_LOST'
   | 'ERR_UPGRADE_REQUIRED'
   | 'ERR_NOT_APPLIED'

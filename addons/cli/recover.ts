@@ -24,6 +24,8 @@ import { verify } from './verify.ts';
 export interface RecoverFlags extends ConnectionFlags {
   readonly yes?: boolean;
   readonly cancel?: boolean;
+  /** The directory is a copy, so the stored addresses belong to a cluster that may keep running. */
+  readonly copy?: boolean;
   /** The ID of the cluster whose entries may be given up. */
   readonly acceptDataLoss?: string;
 }
@@ -45,6 +47,16 @@ function nextSteps(oldID: string): string[] {
     `do: continue only when "${QUORATE} status ADDRESS" shows this server as the leader, and your data is there`,
     `do: only where a server still has OLD data, stop it and run "${reset}". Never start a server on that data again`,
     `do: start the servers that are down. Start Raft nodes without bootstrapCluster, and add each with "${QUORATE} members add"`,
+  ];
+}
+
+/** The original cluster has the same old cluster ID, so these steps must name only the copies. */
+function nextStepsForCopy(oldID: string): string[] {
+  const reset = `${QUORATE} reset DIR --copy --accept-data-loss ${oldID || 'unknown'}`;
+  return [
+    'do: leave the original cluster alone. Give the new servers only their own addresses, and set bootstrap: false on replicas',
+    `do: give the other new servers empty directories. If they have copies, run "${reset}" on each copy`,
+    `do: start the new servers. Start Raft nodes without bootstrapCluster, and add each with "${QUORATE} members add"`,
   ];
 }
 
@@ -106,6 +118,25 @@ function describeLoss({ firstIndex, last }: DataLoss): string {
   return `entries ${firstIndex} to ${last.index}`;
 }
 
+/** Throws unless the other members' responses, or the operator, confirm that the quorum is lost. */
+async function checkFormerMembers(
+  terminal: Terminal,
+  survivor: Survivor,
+  flags: RecoverFlags,
+): Promise<void> {
+  const { id, members } = survivor;
+  const responses = await queryFormerMembers(members, flags);
+  const others = responses.filter(({ member }) => member.id !== id);
+  for (const response of others) terminal.print(printable(describe(response)));
+  const objection = findRecoveryBlocker(survivor, responses);
+  if (objection !== null) throw refusal(objection);
+  const responded = responses.flatMap(({ status }) => (isError(status) ? [] : [status.id]));
+  const unreachable = others
+    .map(({ member }) => member.id)
+    .filter((name) => !responded.includes(name));
+  if (!flags.yes && unreachable.length > 0) await confirm(terminal, unreachable);
+}
+
 async function request(
   terminal: Terminal,
   survivor: StoredSurvivor,
@@ -122,21 +153,15 @@ async function request(
     `${id || 'this server'}: last entry ${lastIndex} of term ${lastTerm}, from ${time}`,
   );
   if (loss) terminal.print(`the recovery gives up ${describeLoss(loss)}: ${loss.reason}`);
-  const responses = await queryFormerMembers(members, flags);
-  const others = responses.filter(({ member }) => member.id !== id);
-  for (const response of others) terminal.print(printable(describe(response)));
-  const objection = findRecoveryBlocker(survivor, responses);
-  if (objection !== null) throw refusal(objection);
-  const responded = responses.flatMap(({ status }) => (isError(status) ? [] : [status.id]));
-  const unreachable = others
-    .map(({ member }) => member.id)
-    .filter((name) => !responded.includes(name));
-  if (!flags.yes && unreachable.length > 0) await confirm(terminal, unreachable);
+  if (flags.copy)
+    terminal.print('not checked: the original cluster, and whether another copy is newer');
+  else await checkFormerMembers(terminal, survivor, flags);
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
   const acceptLossAfter = hasSnapshotFault ? lastIndex : undefined;
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false, acceptLossAfter });
   const outcome = hasDatabase ? WITH_DATABASE : [`ok: ${NEW_CLUSTER}`];
-  for (const line of [...outcome, ...nextSteps(survivor.clusterID)]) terminal.print(line);
+  const steps = (flags.copy ? nextStepsForCopy : nextSteps)(survivor.clusterID);
+  for (const line of [...outcome, ...steps]) terminal.print(line);
 }
 
 /**

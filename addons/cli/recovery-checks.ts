@@ -59,7 +59,7 @@ export function findRecoveryBlocker(
 ): string | null {
   const statuses = responses.flatMap(({ status }) => (isError(status) ? [] : [status]));
   if (statuses.some(({ id }) => id === survivor.id))
-    return `${survivor.id} is running: stop it first`;
+    return `${survivor.id} is running: stop it first. If this directory is a copy, leave the original running and add --copy`;
   const unclear = responses.find(({ status }) => status instanceof NoStatusError);
   if (unclear !== undefined) {
     const { id, address } = unclear.member;

@@ -36,6 +36,7 @@ import { checkRecovery } from './backup/restore.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 import { OpenMaps } from './map/open-maps.ts';
 import type { Machine } from './map/replicated-map.ts';
+import { assertNotCopied } from './membership/copied-data.ts';
 import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { Discovery } from './membership/gossip-view.ts';
@@ -250,6 +251,7 @@ export async function assembleReplica<
     shareLogger(store.snapshots, 'snapshot', settings);
     await ensureClusterName(store, cluster);
     await checkRecovery(store, isInitialVoter(options));
+    await assertNotCopied(store, peers);
     await predecessor.waitFor(() => maps.open(Object.values(machines)));
     stream ??= await predecessor.waitFor(() => platform.openStream(address, options));
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);

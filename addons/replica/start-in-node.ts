@@ -70,8 +70,10 @@ const node: Platform = {
  * @returns rejects with `ERR_INVALID_ARGUMENT` for an unknown or wrongly typed option, or an object
  *   that another replica is using; `ERR_INVALID_CONFIG` for conflicting options or an invalid
  *   `config`; `ERR_INVALID_ADDRESS`; the system error if the port is in use; `ERR_STORE_LOCKED` if
- *   this process has the directory open, or another has not released it within 15 seconds; or the
- *   errors from `newWALStore` and `newRaft` for unreadable data. Nothing is left open on failure
+ *   this process has the directory open, or another has not released it within 15 seconds;
+ *   `ERR_MEMBERSHIP_MISMATCH` if `peers` shares no address with the stored membership, as with a
+ *   copied directory; or the errors from `newWALStore` and `newRaft` for unreadable data. Nothing
+ *   is left open on failure
  *
  * @example
  * ```ts

@@ -30,6 +30,8 @@ export interface ResetRequest {
   readonly addresses: readonly ServerAddress[];
   /** The ID of the cluster whose data the operator agrees to lose; empty for none. */
   readonly acceptDataLoss: string;
+  /** True if the data is a copy, so the stored addresses belong to the original cluster. */
+  readonly isCopy?: boolean;
   readonly ask: SendAdminRequest;
   /** True if the data belongs to a replica whose cluster never finished bootstrapping. */
   readonly isClosed: (data: StoredData) => Promise<boolean>;
@@ -139,7 +141,7 @@ async function confirm(
  */
 export async function allowReset(
   data: StoredData,
-  { acceptDataLoss, addresses, ask, isClosed, ...given }: ResetRequest,
+  { acceptDataLoss, addresses, ask, isClosed, isCopy = false, ...given }: ResetRequest,
   hasMaps: boolean,
 ): Promise<string | null> {
   const stored = await ownerOf(data);
@@ -152,16 +154,26 @@ export async function allowReset(
     );
   }
   if (clusterID === '' && !owner.hasData && !hasMaps && (await data.isIntact())) return null;
-  const responses = await queryStatuses([...addresses, ...owner.addresses], ask);
+  const responses = await queryStatuses(isCopy ? [] : [...addresses, ...owner.addresses], ask);
   const own = statusesIn(responses).filter((one) => one.clusterID === clusterID);
   if (own.some((one) => one.id === id))
-    throw new ResetRejectedError(`${id} is still running`, 'stop it first');
+    throw new ResetRejectedError(
+      `${id} is still running`,
+      `stop it first. If this data is a copy, leave the original running and use "${QUORATE} reset DIR --copy"`,
+    );
   const name = clusterID || UNKNOWN;
   if (acceptDataLoss === name) return `data loss was accepted for cluster ${name}`;
   if (acceptDataLoss !== '') {
     throw new ResetRejectedError(
       `expected data from cluster ${acceptDataLoss}, got data from ${name}`,
       'check the directory. A server that has joined the new cluster needs no reset: start it',
+    );
+  }
+  if (isCopy) {
+    throw new ResetRejectedError(
+      `no leader of cluster ${name} is asked to confirm the reset of a copy`,
+      `if no member of that cluster runs from this directory, add --accept-data-loss ${name}`,
+      name,
     );
   }
   const unknown = await data.unknownVersion();

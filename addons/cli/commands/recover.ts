@@ -11,6 +11,7 @@ export function addRecover({ command, terminal }: Program): void {
   withConnectionFlags(addSubcommand(command, 'recover <dir>', description, 'recover /data'))
     .option('-y, --yes', 'confirm that unreachable members are permanently lost')
     .option('--accept-data-loss <cluster-id>', 'recover even if a snapshot is corrupt or missing')
+    .option('--copy', 'the directory is a copy: do not contact the original cluster')
     .option('--cancel', 'cancel a pending recovery before the next start')
     .action(async (directory, flags) => {
       await recover(directory, flags, terminal).catch((error: unknown) => {

@@ -23,6 +23,7 @@ interface ResetFlags extends ConnectionFlags {
   readonly address?: readonly string[];
   readonly map?: readonly string[];
   readonly acceptDataLoss?: string;
+  readonly copy?: boolean;
 }
 
 const START_REPLICA = 'do: start the replica: it will join and catch up from the other servers';
@@ -95,7 +96,14 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
     return resetDirectory(
       directory,
       maps,
-      { id, addresses, acceptDataLoss, ask, isClosed: isBootstrapIncomplete },
+      {
+        id,
+        addresses,
+        acceptDataLoss,
+        isCopy: flags.copy ?? false,
+        ask,
+        isClosed: isBootstrapIncomplete,
+      },
       async (data) => {
         steps = await nextSteps(data);
         if (acceptDataLoss === '') deletion = DELETE_WHEN_REPLICATED;
@@ -126,6 +134,7 @@ export function addReset({ command, terminal }: Program): void {
       'a server to query, in addition to the stored members',
       collect,
     )
+    .option('--copy', 'the directory is a copy: do not contact the original cluster')
     .option('--id <id>', "this server's ID, if the stored one is corrupt")
     .option(
       '--accept-data-loss <cluster-id>',

@@ -4,6 +4,7 @@ import { isError } from '../../../internal/type-guards.ts';
 import { isDisklessWorker } from '../../admin/diskless-workers.ts';
 import { clusterReplacedError, removedError } from '../stop-reasons.ts';
 import { Bootstrap, isInitialVoter, listInitialVoters, mayBootstrap } from './bootstrap.ts';
+import { isOtherDeployment } from './copied-data.ts';
 import {
   findLeader,
   type Introduction,
@@ -132,11 +133,14 @@ export class Phases {
   /** All addresses, except its own, at which this replica may find a member. */
   contacts({ node, gossip }: View): ServerAddress[] {
     const { join, peers } = this.#settings;
+    const members = node?.members ?? [];
+    // Startup cannot tell whether the data of a replica that was still catching up is a copy.
+    const mayBeCopy = !this.#hasJoined && isOtherDeployment(peers, members);
     const addresses = new Set([
       ...(join ?? []),
       ...peers.values(),
       ...(this.#inviter === null ? [] : [this.#inviter]),
-      ...(node?.members ?? []),
+      ...(mayBeCopy ? [] : members),
       ...(gossip?.others.values() ?? []),
     ]);
     addresses.delete(this.#address);

@@ -15,6 +15,12 @@ interface StaleRecord {
 /** A network with stale DNS records, which `heal()` does not clear. */
 export class NetworkWithDNS extends SimNetwork {
   readonly #stale = new Map<string, StaleRecord>();
+  readonly #confined = new Map<string, (from: ServerAddress, to: ServerAddress) => void>();
+
+  /** Calls `escaped` whenever a machine at `site` dials an address at another site. */
+  confine(site: string, escaped: (from: ServerAddress, to: ServerAddress) => void): void {
+    this.#confined.set(site, escaped);
+  }
 
   /** Makes `name` resolve to `target` for `durationMs`, for connections opened by `from`. */
   addStaleRecord(
@@ -27,6 +33,8 @@ export class NetworkWithDNS extends SimNetwork {
   }
 
   override destinationOf(from: ServerAddress, to: ServerAddress): ServerAddress {
+    const [site = ''] = from.split(':');
+    if (!to.startsWith(`${site}:`)) this.#confined.get(site)?.(from, to);
     const record = this.#stale.get(`${from}>${to}`);
     if (record !== undefined && this.scheduler.nowMs < record.expiresAtMs) return record.target;
     return super.destinationOf(from, to);

@@ -10,6 +10,7 @@ import {
 } from '../../../../testing/sim/disk/corruption.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
+import { startDrill } from './drill.ts';
 import type { Fleet } from './fleet.ts';
 import { successorID } from './procedures.ts';
 import { type Host, storedClusterID } from './service.ts';
@@ -197,6 +198,18 @@ function recycleAddress(fleet: Fleet, host: Host): void {
   }
 }
 
+/** Starts copies of some disks at another site. Only `peers` with several replicas can detect one. */
+function drill(fleet: Fleet): void {
+  const { operator, all } = fleet;
+  const hosts = all.filter((host) => !host.isCorrupt && operator.chance(0.7));
+  if (all.length > 1)
+    startDrill(
+      operator,
+      hosts,
+      all.map(({ id }) => id),
+    );
+}
+
 /** Steps included in every run; without them, most others would have no effect. */
 export const COMMON_STEPS: Readonly<Record<string, Step>> = { stop, start: startSome };
 
@@ -215,4 +228,5 @@ export const STEPS: Readonly<Record<string, Step>> = {
   'rebuild from backup': rebuildFromBackup,
   recover: recoverOn,
   'recycle an address': recycleAddress,
+  'start copies elsewhere': drill,
 };

@@ -1,0 +1,155 @@
+import { describe, expect, it } from 'vitest';
+import { copyDisk } from '../../../dev/sim/replica/platform/drill.ts';
+import { Register } from '../../../dev/sim/replica/register.ts';
+import {
+  type SimulatedReplica,
+  SimulatedReplicas,
+} from '../../../dev/sim/replica/simulated-replicas.ts';
+import type { Config } from '../../../raft/config.ts';
+import { RECOVERY, writeRecord } from '../../../raft/ports/stable.ts';
+
+type Member = SimulatedReplica<Register>;
+
+const MISMATCH = { code: 'ERR_MEMBERSHIP_MISMATCH' };
+const peersAt = (site: string, ids: string) =>
+  new Map([...ids].map((id) => [id, `sim:${site}-${id}`]));
+
+async function startCluster(ids: string, config: Partial<Config> = {}) {
+  const all = new SimulatedReplicas({
+    seed: 1,
+    ids: [...ids],
+    machine: () => new Register(),
+    config,
+  });
+  all.start();
+  await all.allReady();
+  const write = (one: Member) => all.call(one, (node) => node.apply('', 'written', 10_000));
+  await write(all.get('a'));
+  await all.run(500);
+  const restart = async (one: Member, peers = one.peers) => {
+    all.crash(one);
+    one.peers = peers;
+    all.start([one]);
+    await all.until(`${one.id} to start or fail`, () => one.isReady || one.failure !== null);
+  };
+  /** Moves a replica, whose `peers` then has everyone's current address. */
+  const move = (one: Member) => {
+    const current = all.replicas.map(({ id, address }) => [id, address] as const);
+    return restart(one, new Map([...current, [one.id, `sim:new-${one.id}`]]));
+  };
+  /** Starts a copy of a replica's disk, and records every address that the copy dials. */
+  const startCopy = (original: Member) => {
+    const copy = all.add(original.id, null);
+    copyDisk(original.host, copy.host);
+    copy.peers = peersAt('copy', [...original.peers.keys()].join(''));
+    const dialled = new Set<string>();
+    const resolve = all.network.destinationOf.bind(all.network);
+    all.network.destinationOf = (from, to) => {
+      if (from === copy.address) dialled.add(to);
+      return resolve(from, to);
+    };
+    all.start([copy]);
+    return { copy, dialled };
+  };
+  return { all, write, restart, move, startCopy };
+}
+
+/** Starts d, and kills it when it has only the first configurations of a long log. */
+async function interruptCatchUp() {
+  const fixture = await startCluster('abc', { maxAppendEntries: 1, snapshotThreshold: 10_000 });
+  const { all, write, move } = fixture;
+  for (let count = 0; count < 30; count += 1) await write(all.get('a'));
+  for (const one of all.replicas) await move(one);
+  const d = all.add('d', null, 'sim:new-d');
+  d.peers = peersAt('new', 'abcd');
+  all.start([d]);
+  await all.until('the first entries', () => d.disk.durable.lastIndex > 0);
+  all.crash(d);
+  expect(d.disk.visible.lastIndex).toBeLessThan(30);
+  return { ...fixture, d };
+}
+
+describe('a copy of a disk', () => {
+  it.each(['log', 'snapshot'])('is refused if its configuration is in the %s', async (place) => {
+    const { all, restart, startCopy } = await startCluster('abc', { trailingLogs: 0 });
+    const c = all.get('c');
+    if (place === 'snapshot') await all.call(c, async ({ raft }) => raft?.snapshot().error());
+    expect(c.disk.visible.snapshotIndex > 0).toBe(place === 'snapshot');
+    all.crash(c);
+    const { copy, dialled } = startCopy(c);
+    await all.run(5000);
+    expect(copy.failure).toMatchObject(MISMATCH);
+    expect(copy.failure?.message).toMatch(/at sim:a, .*recover DIR --copy.* restore a backup/);
+    expect([...dialled]).toEqual([]);
+    expect(copy.disk.visible.lastIndex).toBe(c.disk.visible.lastIndex);
+    await restart(c);
+    expect(c.isReady).toBe(true);
+  });
+
+  it('forms its own cluster if a recovery was pending', async () => {
+    const { all, startCopy } = await startCluster('abc');
+    const c = all.get('c');
+    all.crash(c);
+    c.host.start(async (node, process) => {
+      const request = { clusterID: 'recovered', hasBegun: false };
+      await writeRecord(await node.openStore(process), RECOVERY, request);
+      return new Promise(() => {});
+    });
+    await all.run(1000);
+    all.crash(c);
+    const { copy, dialled } = startCopy(c);
+    await all.until('the copy to be ready', () => copy.isReady);
+    expect(copy.node?.clusterID).toBe('recovered');
+    expect(copy.machine?.commands).toEqual(['written']);
+    expect([...dialled].filter((address) => !address.includes('copy'))).toEqual([]);
+  });
+
+  it('dials only its peers if the original was still catching up', async () => {
+    const { all, d, startCopy } = await interruptCatchUp();
+    const { dialled } = startCopy(d);
+    await all.run(5000);
+    expect([...dialled].sort()).toEqual(['sim:copy-a', 'sim:copy-b', 'sim:copy-c']);
+  });
+});
+
+describe('a member', () => {
+  it.each(['a', 'ab', 'abc'])('moves one at a time until all of %s have moved', async (ids) => {
+    const { all, write, move, restart } = await startCluster(ids);
+    for (const one of all.replicas) {
+      await move(one);
+      await write(one);
+    }
+    // Their lists still have the old addresses of the replicas that moved later.
+    for (const one of all.replicas) await restart(one);
+    await all.allReady();
+  });
+
+  it('returns and then moves after it was down while the others moved', async () => {
+    const { all, move, restart } = await startCluster('abc');
+    const c = all.get('c');
+    all.crash(c);
+    await move(all.get('a'));
+    await move(all.get('b'));
+    // Without a shared address, its disk and options are exactly those of a copy.
+    await move(c);
+    expect(c.failure).toMatchObject(MISMATCH);
+    await restart(c, new Map([...c.peers, ['c', 'sim:c']]));
+    expect(c.isReady).toBe(true);
+    await move(c);
+    await all.allReady();
+  });
+
+  it('resumes its first catch-up, although its configuration predates every address', async () => {
+    const { all, d } = await interruptCatchUp();
+    all.start([d]);
+    await all.allReady();
+  });
+
+  it('moves with the join option', async () => {
+    const { all, restart } = await startCluster('abc');
+    const d = all.add('d', ['sim:a']);
+    await restart(d);
+    await restart(d, peersAt('new', 'd'));
+    expect(d.isReady).toBe(true);
+  });
+});

@@ -1,0 +1,66 @@
+/**
+ * Detects data that was copied from another deployment. A copy has the original's cluster ID and
+ * server ID, so the original cluster would accept it as a member that has moved.
+ *
+ * @module
+ */
+
+import type { ServerAddress, ServerID } from '../../../index.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import { QUORATE } from '../../../internal/text.ts';
+import {
+  IDENTITY,
+  RECOVERY,
+  readRecord,
+  readStoppedLog,
+  wrapError,
+} from '../../../raft/internal.ts';
+import { newInmemTransport } from '../../../transport/portable.ts';
+import { isDisklessWorker } from '../../admin/diskless-workers.ts';
+import type { ReplicaStore } from '../options.ts';
+
+type Peers = ReadonlyMap<ServerID, ServerAddress>;
+
+/**
+ * True if `peers` names other replicas and shares no address with the members. Replicas move one at
+ * a time, so a member's own list always shares one.
+ */
+export function isOtherDeployment(peers: Peers, members: readonly ServerAddress[]): boolean {
+  const addresses = [...peers.values()];
+  return peers.size > 1 && members.length > 0 && !members.some((one) => addresses.includes(one));
+}
+
+/** Returns the addresses in the latest stored configuration, or none if it proves nothing. */
+async function readMemberAddresses(store: ReplicaStore): Promise<ServerAddress[]> {
+  // A restore or recovery replaces the configuration before the node contacts anyone.
+  if ((await readRecord(store, RECOVERY)) !== null) return [];
+  const [snapshot = null] = await store.snapshots.list();
+  const [, trans] = newInmemTransport('');
+  const stores = { logs: store, stable: store };
+  const { lastIndex, latest, loss } = await readStoppedLog(stores, snapshot, [], trans);
+  // The node refuses to start, and reports what is missing.
+  if (loss !== null) return [];
+  // A new member that is still catching up may have a configuration from long before it joined. It
+  // cannot campaign yet, and `Phases.contacts` keeps it from dialling those addresses.
+  const { admitted } = await readRecord(store, IDENTITY);
+  if (Math.max(lastIndex, snapshot?.index ?? 0) < (admitted?.index ?? 0)) return [];
+  return latest.servers.flatMap((one) => (isDisklessWorker(one) ? [] : one.address));
+}
+
+/** Rejects with `ERR_MEMBERSHIP_MISMATCH` if the store belongs to another deployment. Only reads. */
+export async function assertNotCopied(store: ReplicaStore, peers: Peers | null): Promise<void> {
+  if (peers === null || peers.size === 1) return;
+  const members = await readMemberAddresses(store).catch((error: unknown) => {
+    if (error instanceof RaftError) throw error;
+    throw wrapError('ERR_STARTUP', 'failed to read configurations', error);
+  });
+  if (!isOtherDeployment(peers, members)) return;
+  throw new RaftError(
+    'ERR_MEMBERSHIP_MISMATCH',
+    `this data belongs to a cluster at ${members.join(', ')}, but peers has none of those ` +
+      `addresses (${[...peers.values()].join(', ')}). A copy must not join the original cluster: ` +
+      `create a new cluster with "${QUORATE} recover DIR --copy" on one copy, or restore a backup ` +
+      'into an empty directory (docs/operations/backup-and-restore.md#start-a-cluster-from-copied-volumes). ' +
+      'If this replica has moved instead, see docs/operations/deployment.md#change-a-replicas-address',
+  );
+}
