@@ -103,7 +103,9 @@ it.concurrent('recovers with more voters than pods, although the survivor dies',
 
   await expect(release.run('upgrade.sh')).rejects.toThrow('replace-volume.sh cfg-0');
   await release.run('replace-volume.sh --yes cfg-0');
-  await release.expectIntact();
+  // The cluster is not HEALTHY yet, because `peers` lists five replicas until scale.sh updates it.
+  expect((await release.status()).servers).toHaveLength(3);
+  await release.expectAllWrites(REPLICAS, 3);
 });
 
 it.concurrent('repairs a cluster that was installed without Helm', async (context) => {
@@ -128,8 +130,8 @@ it.concurrent('repairs a cluster that was installed without Helm', async (contex
 
   // A restore takes over from an unfinished recovery, and leaves out an unwritable volume.
   await release.run('kubectl exec cfg-0 -- chmod a-w /data/replica');
-  await release.loseVolumes('cfg-2');
   await release.partition('cfg-0');
+  await release.loseVolumes('cfg-2');
   await release.shell.interrupt(withoutHelm('recover.sh --yes cfg-1 cfg-0'), /data of cfg-2/);
   release.allowLossExcept(backedUp);
   await expect(release.run(restore)).rejects.toThrow('add cfg-0 to the arguments');

@@ -148,7 +148,8 @@ require_finished_scaling() {
   voters=$(jq '[.servers[] | select(.isVoter)] | length' <<<"$report")
   # Fewer than three voters are still forming the cluster.
   ((voters < 3 || voters == replicas)) ||
-    fail "the cluster has $voters voters, but $replicas pods. Unless a replica is joining, $remedy."
+    fail "the cluster has $voters voters, but $replicas pods. Unless a replica is joining, $remedy." \
+      'If the quorum is lost, run recover.sh first.'
 }
 
 # --- The CLI ---
