@@ -39,18 +39,21 @@ verify_backup() {
 
 # The newest log has every acknowledged write, now that no replica can acknowledge another.
 save_undo_archive() {
-  local pod archive
+  local pod newest unread archive
   archive=before-restore-$(date -u +%Y%m%dT%H%M%SZ).tar.gz
-  read_volumes "$(except "$pods" "$abandoned")"
+  read_volumes "$(except "$volumes" "$abandoned")"
   if [[ -z $entries ]]; then
     (confirm 'No volume has intact data, so this restore cannot be undone.') || refuse 'cancelled'
     return
   fi
-  if [[ -n $corrupt${abandoned// /} ]]; then
-    (confirm "Undoing this restore will not bring back writes that only$corrupt $abandoned had.") ||
+  unread=$(xargs <<<"$corrupt $abandoned")
+  if [[ -n $unread ]]; then
+    (confirm "Undoing this restore will not bring back writes that exist only on: $unread") ||
       refuse 'cancelled'
   fi
-  pod=$(newest_of "$entries")
+  newest=$(newest_of "$entries")
+  # Among equal logs, the lowest ordinal is the most likely to have a pod when the restore is undone.
+  pod=$(grep -m 1 "^${newest% *} " <<<"$entries")
   pod=${pod##* }
   log "Saving the data of $pod as $archive, so that this restore can be undone"
   umask 077
