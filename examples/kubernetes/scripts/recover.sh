@@ -16,6 +16,8 @@ require_newest_data() {
   if [[ -z $entries$corrupt && -n $previous ]]; then
     log "The last recovery lost $previous before any other replica had copied its data"
     for pod in $abandoned; do hold "$pod"; done
+    # If this is interrupted, the next script must finish the rollback before it compares volumes.
+    set_control phase=rewriting "abandoned=$held"
     roll_back "$candidates"
     read_volumes "$candidates" "$survivor"
   fi

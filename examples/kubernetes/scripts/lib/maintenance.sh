@@ -117,7 +117,7 @@ If the image cannot start, correct it with upgrade.sh or your GitOps tool."
     start_tools_pod "{\"persistentVolumeClaim\": {\"claimName\": \"data-$pod\"}}"
     tools_pods[${pod##*-}]=$tools_pod
   done
-  if [[ $phase == rewriting ]]; then roll_back "$volumes"; fi
+  if [[ $phase == rewriting ]]; then roll_back "$(except "$volumes" "$held")"; fi
 }
 
 # Requires the phase `stopping`.
