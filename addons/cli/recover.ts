@@ -50,6 +50,11 @@ function nextSteps(oldID: string): string[] {
   ];
 }
 
+const COPY_WARNING = [
+  'not checked: whether the original cluster is running, and whether another copy is newer',
+  `warning: if this directory is a member's own and not a copy, starting it causes split brain. In that case, first run "${QUORATE} recover DIR --cancel"`,
+];
+
 /** The original cluster has the same old cluster ID, so these steps must name only the copies. */
 function nextStepsForCopy(oldID: string): string[] {
   const reset = `${QUORATE} reset DIR --copy --accept-data-loss ${oldID || 'unknown'}`;
@@ -153,8 +158,7 @@ async function request(
     `${id || 'this server'}: last entry ${lastIndex} of term ${lastTerm}, from ${time}`,
   );
   if (loss) terminal.print(`the recovery gives up ${describeLoss(loss)}: ${loss.reason}`);
-  if (flags.copy)
-    terminal.print('not checked: the original cluster, and whether another copy is newer');
+  if (flags.copy) for (const line of COPY_WARNING) terminal.print(line);
   else await checkFormerMembers(terminal, survivor, flags);
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
   const acceptLossAfter = hasSnapshotFault ? lastIndex : undefined;

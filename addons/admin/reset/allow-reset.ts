@@ -171,8 +171,8 @@ export async function allowReset(
   }
   if (isCopy) {
     throw new ResetRejectedError(
-      `no leader of cluster ${name} is asked to confirm the reset of a copy`,
-      `if no member of that cluster runs from this directory, add --accept-data-loss ${name}`,
+      `with --copy, nothing confirms that cluster ${name} has this data elsewhere`,
+      `if this directory is a copy and not a member's own, add --accept-data-loss ${name}`,
       name,
     );
   }
