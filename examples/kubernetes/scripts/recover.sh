@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Usage: recover.sh [--yes] SURVIVOR [ABANDONED_POD...]
+# Usage: recover.sh [--yes] [--copy] SURVIVOR [ABANDONED_POD...]
 # After a majority of the volumes is permanently lost, rebuilds the cluster from the pod SURVIVOR.
 # Writes that had not reached it are lost. Data on the other volumes is set aside, not deleted.
 # A volume counts as lost only if it is empty or its pod is listed as abandoned.
+# Pass --copy if the volumes are copies of another release's, which is then never contacted.
 source "$(dirname "$0")/lib/common.sh"
 source "$(dirname "$0")/lib/maintenance.sh"
 
@@ -42,7 +43,7 @@ require_lost_quorum() {
   if output=$(quorate_tls "$survivor" recover "$DATA_DIR" 2>&1); then return; fi
   if [[ $output != *'cannot prompt without a terminal'* ]]; then
     roll_back "$survivor"
-    refuse "cannot recover $survivor: $output"$'\n'"$INSTEAD"
+    refuse "cannot recover $survivor: $output"$'\n'"$INSTEAD"$'\n'"$IF_COPIED"
   fi
   others=$(sed -n '/may have become a voter$/d; s/^\([^ ]*\) at .*: unreachable .*/\1/p' <<<"$output")
   for pod in $others; do
@@ -53,12 +54,18 @@ require_lost_quorum() {
   roll_back "$survivor"
   refuse "$intact of $voters voters have their data and a pod, which is a quorum. They will elect" \
     'a leader once they can reach each other: check status.sh and their logs. If one of them can' \
-    'no longer start or vote, add it to the arguments.'
+    'no longer start or vote, add it to the arguments.'$'\n'"$IF_COPIED"
 }
 
+is_copy=false
+if [[ ${1-} == --copy ]]; then
+  is_copy=true
+  shift
+fi
 (($# > 0)) || usage
 survivor=$1
 INSTEAD="Recover from another pod and list $survivor as abandoned, or use restore.sh."
+IF_COPIED="If the volumes are copies from another release, run \"recover.sh --copy $survivor\"."
 load_release
 require_pod_name "$survivor"
 load_volumes "${@:2}"
@@ -73,7 +80,7 @@ if [[ $procedure != "recover.sh $survivor" || $phase != starting ]]; then
   stop_replicas
   require_newest_data
   begin_rewriting "$survivor"
-  require_lost_quorum
+  $is_copy || require_lost_quorum
   schedule_recovery "$survivor"
   set_data_aside "$(except "$volumes" "$survivor")"
   finish_rewriting

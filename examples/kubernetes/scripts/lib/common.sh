@@ -142,6 +142,7 @@ require_finished_scaling() {
   local running report voters target maintenance remedy='run "scale.sh 3" or "scale.sh 5"'
   target=$(control scalingTo)
   maintenance=$(control maintenance)
+  [[ $maintenance != all* ]] || fail 'all pods are in maintenance mode: run recover.sh or restore.sh'
   [[ -z $target$maintenance ]] || fail "scaling is unfinished: $remedy"
   running=$(running_pods)
   report=$(status_json "${running%%$'\n'*}") || return 0

@@ -204,9 +204,11 @@ begin_rewriting() {
 }
 
 # schedule_recovery POD: at its next start, that replica becomes the only member of a new cluster.
+# All replicas are stopped, so any member that answered would belong to another release. `--copy`
+# skips asking them.
 schedule_recovery() {
   local output
-  output=$(quorate_tls "$1" recover "$DATA_DIR" --yes 2>&1) ||
+  output=$(quorate "$1" recover "$DATA_DIR" --copy 2>&1) ||
     fail "cannot recover $1: $output"$'\n''Run this script again, or run cancel.sh.'
 }
 
