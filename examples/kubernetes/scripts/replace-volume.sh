@@ -43,12 +43,13 @@ done
 for pod in $unready $ready; do
   unready=${unready#" $pod"}
   old_uid=$(volume_uid "$pod")
+  if contains "$held" "$pod"; then are_healthy=are_serving_without_held; else are_healthy=are_serving; fi
   wait_for "all replicas other than $pod$unready to be healthy" \
-    are_serving "$(pods_except "$pod" "$unready" "$held")" strict
+    "$are_healthy" "$(pods_except "$pod" "$unready" "$held")" strict
   log "Deleting the volume of $pod"
   kubectl delete "pvc/data-$pod" "pod/$pod" --ignore-not-found --wait=false >/dev/null
   wait_for "a new volume for $pod" is_volume_deleted "$pod" "$old_uid"
   release_pod "$pod"
-  wait_for "$pod to catch up" are_serving "$(pods_except "$unready" "$held")"
+  wait_for "$pod to catch up" are_serving_without_held "$(pods_except "$unready" "$held")"
 done
 log 'Done'

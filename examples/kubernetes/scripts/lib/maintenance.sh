@@ -137,17 +137,27 @@ refuse() {
 
 finish_rewriting() { set_control phase=starting "abandoned=$held" "maintenance=$held"; }
 
+# are_serving_without_held PODS [strict]: like are_serving, but also accepts a restored cluster that
+# has a leader and waits for a held pod. It accepts no writes until every replica has joined.
+are_serving_without_held() {
+  if are_serving "$@"; then return 0; fi
+  [[ $(except "$pods" "$held") != "$pods" ]] && status_json "${1%%$'\n'*}" |
+    jq -e '.leader and any(.findings[]; .code == "not-bootstrapped")' >/dev/null
+}
+
 start_new_cluster() {
+  local started
   local advice='If a volume has failed, use replace-volume.sh. If it had the only copy of the data,
 use recover.sh with another survivor, or restore.sh.'
   log 'Starting all replicas'
   container=replica
   switch_pods 'the pods to leave maintenance mode'
-  pods=$(except "$pods" "$held")
-  wait_for "all $(grep -c . <<<"$pods") replicas to serve" are_serving "$pods"
+  started=$(except "$pods" "$held")
+  wait_for "all $(grep -c . <<<"$started") replicas to serve" are_serving_without_held "$started"
   set_control phase=finished aside= survivor=
   log 'Done. Any previous data is in /data/aside on each volume until you delete it.'
-  [[ -z $held ]] || log "To start the remaining replicas, run \"replace-volume.sh $held\"."
+  [[ -z $held ]] || log "Now run \"replace-volume.sh $held\". A restored cluster accepts no writes" \
+    'until all its replicas have joined.'
 }
 
 # --- The stopped volumes ---
