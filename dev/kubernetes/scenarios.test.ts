@@ -281,12 +281,51 @@ it.concurrent('discards no data while ready replicas are partitioned', async (co
   await expect(release.run('TIMEOUT_SECONDS=10 replace-volume.sh --yes cfg-0')).rejects.toThrow(
     'cfg-2 is not a serving voter',
   );
+  // The script would first refuse any survivor whose log is behind the leader's.
+  const { leader } = await release.status();
   await release.partition('cfg-1');
-  await expect(release.run('recover.sh --yes cfg-2')).rejects.toThrow(
+  await expect(release.run(`recover.sh --yes ${leader}`)).rejects.toThrow(
     '3 of 3 voters have their data',
   );
   expect(await release.uids('pvc')).toEqual(volumes);
   await release.expectIntact();
+});
+
+it.concurrent('keeps a copied volume out of the original cluster, and recovers it', async (context) => {
+  const original = await Release.install(context, 'original');
+  const copied = await original.expectIntact();
+  const setMaintenance = (pods: string) =>
+    `kubectl patch configmap cfg-control -p '{"data":{"maintenance":"${pods}"}}'
+      kubectl delete pod cfg-0 --timeout 120s`;
+  const inMaintenance = 'exec -i cfg-0 -c maintenance --';
+  const waitUntilIdle = (release: Release) =>
+    eventually('cfg-0 to be idle', async () => {
+      await release.run(`kubectl ${inMaintenance} ls /tmp/idle </dev/null`);
+      return true;
+    });
+  // The original cfg-0 stays down, so its peers would accept the copy in its place.
+  await original.run(setMaintenance('cfg-0'));
+
+  const drill = await Release.prepare(context, 'drill');
+  const fromOriginal = `kubectl -n ${original.namespace}`;
+  await drill.run(`${fromOriginal} get secret cfg-tls -o json | jq -c '{data}' > secret.json
+    kubectl patch secret cfg-tls --patch-file secret.json
+    kubectl create configmap cfg-control --from-literal maintenance=all
+    helm install cfg "$CHART" -f "$VALUES"`);
+  await Promise.all([original, drill].map(waitUntilIdle));
+  await drill.run(`${fromOriginal} ${inMaintenance} tar -cf - -C /data replica </dev/null |
+      kubectl ${inMaintenance} tar -xf - -C /data
+    ${setMaintenance('cfg-1 cfg-2')}`);
+  await eventually('the copy to refuse to start', async () =>
+    (await drill.run('kubectl logs cfg-0 -c replica')).includes('ERR_MEMBERSHIP_MISMATCH'),
+  );
+
+  await drill.run('recover.sh --yes --copy cfg-0');
+  await drill.writeThrough('cfg-http');
+  expect(await drill.expectIntact()).toEqual(expect.arrayContaining(copied));
+  await original.run(setMaintenance(''));
+  await original.expectIntact();
+  expect((await drill.status()).clusterID).not.toBe((await original.status()).clusterID);
 });
 
 it.concurrent('rotates the certificate without a restart', async (context) => {

@@ -5,7 +5,7 @@ export default defineConfig({
   test: {
     include: ['dev/kubernetes/*.test.ts'],
     maxConcurrency: 4,
-    testTimeout: 15 * 60_000,
+    testTimeout: 25 * 60_000,
     hookTimeout: 2 * 60_000,
     reporters: ['verbose'],
   },
