@@ -72,7 +72,7 @@ it('backs up a running cluster and restores it with the documented steps', async
   const { clusterID } = JSON.parse(await run('cp -R old data; cat status.json'));
   const reset = (id: string) =>
     run(
-      documentedInvocation('reset')
+      documentedInvocation('reset data/a')
         .replace('data/a', `data/${id}`)
         .replace('OLD-CLUSTER-ID', clusterID),
     );
@@ -85,6 +85,17 @@ it('backs up a running cluster and restores it with the documented steps', async
   await reset('b');
   await expect(run(documentedInvocation('restore'))).rejects.toThrow('expected an empty directory');
   expect(await run('node cluster.mjs data')).toBe('limit: 10 10 10\n');
+});
+
+it('starts a cluster from copied volumes with the documented steps', async () => {
+  const { clusterID } = JSON.parse(await run('cp -R old volumes; cat status.json'));
+  const recover = documentedInvocation('recover').replace('copy/a', 'volumes/a');
+  expect(await run(`${recover.trim()} 2>&1`)).toContain(clusterID);
+  for (const id of ['b', 'c']) {
+    const reset = documentedInvocation('reset copy/b').replace('copy/b', `volumes/${id}`);
+    await run(reset.replace('OLD-CLUSTER-ID', clusterID));
+  }
+  expect(await run('node cluster.mjs volumes')).toBe('limit: 10 10 10\n');
 });
 
 it('documents every field that --json prints', async () => {
