@@ -47,7 +47,10 @@ async function openWithCorruption(key: number, newKey = key) {
     logs.remove(encodeUint64(key));
     logs.put(encodeUint64(newKey), record);
   });
-  return open();
+  // Unlike `open`, this closes the environment if the store rejects it.
+  const store = await newLMDBStore({ path });
+  onTestFinished(() => store.close());
+  return { store };
 }
 
 const corruption = (text: string) =>
