@@ -118,6 +118,9 @@ export const CLAIMS: Record<string, Record<string, Check>> = {
       'dev/interop/gossip/names.test.ts',
     ),
   },
+  'docs/reference/benchmarks.md': {
+    'The default is 64, as in hashicorp/raft': CONSTANTS,
+  },
   'internal/channel.ts': { "as Go's `LeaderCh` does": MEMBERSHIP },
   'internal/log/component-logger.ts': { 'Errors become strings, as in Go': userLogger },
   'internal/log/logger.ts': { 'message in `error`, as in Go': userLogger },
