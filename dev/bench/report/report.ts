@@ -41,7 +41,7 @@ const SECTIONS = [
       'A state machine with a million records receives 1,000 writes per second while each server takes one snapshot per round. A pause counts against every write that it delays.',
   },
   {
-    title: 'Failover',
+    title: 'Downtime after a leader crash',
     ids: /^recovery\//,
     caption: 'The longest wait for a write when the leader is killed, with default timeouts.',
   },
