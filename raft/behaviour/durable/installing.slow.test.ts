@@ -80,6 +80,37 @@ describe('snapshot installation (stage, store, swap, checkpoint)', () => {
     await servers.expectAppliedExactlyOnce();
   });
 
+  it('replaces the snapshot with a checkpoint even if a membership change commits meanwhile', async () => {
+    const { servers, leader, follower } = await startServers(3);
+    const { time } = servers;
+    await servers.leaveBehind(leader, follower);
+    // The checkpoint blocks the FSM, so the follower commits the change but cannot apply it.
+    const gate = new Gate();
+    let readsSinceSwap = 0;
+    follower.at('before position', () => {
+      if (follower.count('swap') > 0) readsSinceSwap += 1;
+      // The first read verifies the swap, and the second begins the checkpoint.
+      return readsSinceSwap === 2 ? gate.pass() : undefined;
+    });
+    servers.cluster.connect();
+    await time.until(() => gate.waiting > 0);
+    const before = follower.raft.getConfiguration().configuration();
+    await time.result(leader.raft.demoteVoter(follower.node.id));
+    await time.pass(200);
+    gate.open();
+    await time.pass(200);
+    const stored = await follower.stored();
+    expect(isCheckpoint(await servers.bytesOf(stored))).toBe(true);
+    expect(stored.meta.configuration).toEqual(before);
+    follower.crash();
+    await follower.restart();
+    await servers.expectAppliedExactlyOnce();
+    expect(follower.count('swap')).toBe(1);
+    expect(follower.raft.getConfiguration().configuration()).toEqual(
+      leader.raft.getConfiguration().configuration(),
+    );
+  });
+
   it('takes a bounded number of checkpoints if the store never deletes snapshots', async () => {
     const { servers, leader } = await startServers(1);
     const { list } = leader.snaps;

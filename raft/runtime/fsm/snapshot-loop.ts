@@ -25,7 +25,7 @@ import { cancelSink, createSink } from './chunk-pump.ts';
 import type { CapturedState, FsmLoop } from './fsm-loop.ts';
 import { persistInto } from './persist.ts';
 import { runBuild } from './snapshot-build.ts';
-import { configurationAt } from './snapshot-configuration.ts';
+import { configurationAt, findConfigurationAt } from './snapshot-configuration.ts';
 
 /** A warning is logged if taking a snapshot blocks commands for this long. */
 const SLOW_SNAPSHOT_MS = 250;
@@ -278,7 +278,11 @@ export class SnapshotLoop {
     persist: (sink: SnapshotSink) => Promise<void>,
   ): Promise<string> {
     const { node, parts, telemetry, durable } = this.#context;
-    const members = await configurationAt(this.#context, index);
+    // A joining server is often promoted just after a swap. That must not fail the checkpoint, or
+    // the full snapshot would stay in the store until the next snapshot interval.
+    const members = durable?.needsCheckpoint
+      ? await findConfigurationAt(this.#context, index)
+      : await configurationAt(this.#context, index);
     node.log.info({ index }, 'starting snapshot up to');
     const startMs = telemetry.nowMs();
     const sink = await performStep('ERR_SNAPSHOT', 'failed to create snapshot', () =>
