@@ -171,6 +171,8 @@ describe('quorate recover', () => {
       flags.push(`--tls-${name}`, join(directory, name));
     }
     const before = await Promise.all([startOne('a', tls), startOne('b', tls), startOne('c', tls)]);
+    // A promotion that commits during the snapshot would fail it with ERR_SNAPSHOT_TOO_EARLY.
+    await expect.poll(() => before.every(({ replica }) => replica.ready), SOON).toBe(true);
     const [{ replica: first }] = before;
     for (let key = 0; key < 30; key += 1) {
       await first.apply({ set: [key, key] }, GENEROUS_MS);
