@@ -9,12 +9,12 @@ source "$(dirname "$0")/lib/maintenance.sh"
 
 # Reads the volumes themselves, because an unreachable replica may still have its data.
 require_newest_data() {
-  local pod newest candidates previous
+  local pod candidates previous
   candidates=$(except "$volumes" "$abandoned")
   # `quorate recover` verifies the survivor, and accepts corruption that a snapshot covers.
   read_volumes "$candidates" "$survivor"
   previous=$(control survivor)
-  if [[ -z $entries$corrupt && -n $previous ]]; then
+  if [[ -z $intact$corrupt && -n $previous ]]; then
     log "The last recovery lost $previous before any other replica had copied its data"
     for pod in $abandoned; do hold "$pod"; done
     # If this is interrupted, the next script must finish the rollback before it compares volumes.
@@ -25,20 +25,17 @@ require_newest_data() {
   ! contains "$corrupt" "$survivor" || refuse "$survivor failed verification. $INSTEAD"
   [[ -z $corrupt ]] || refuse "${corrupt# } failed verification, but may have newer writes." \
     "To abandon them, add$corrupt to the arguments."
-  [[ -n $entries ]] || refuse 'no volume has data: use restore.sh'
-  newest=$(newest_of "$entries")
-  if grep -Fqx "${newest% *} $survivor" <<<"$entries"; then return; fi
-  for pod in $pods; do
-    ! grep -Fqx "${newest% *} $pod" <<<"$entries" ||
-      refuse "$pod has the newest data: recover from that pod"
-  done
-  refuse "the volume of ${newest##* } has the newest data, but no pod. To abandon its newer" \
-    "writes, add ${newest##* } to the arguments. The volume is then left as it is."
+  [[ -n $intact ]] || refuse 'no volume has data: use restore.sh'
+  if contains "$newest" "$survivor"; then return; fi
+  pod=$(first "$newest")
+  ! contains "$pods" "$pod" || refuse "$pod has the newest data: recover from that pod"
+  refuse "the volume of $pod has the newest data, but no pod. To abandon its newer writes, add" \
+    "$pod to the arguments. The volume is then left as it is."
 }
 
 # The pod count says nothing about the membership, so this reads the survivor's configuration.
 require_lost_quorum() {
-  local output others pod voters=1 intact=1
+  local output others pod voters=1 usable=1
   # Without --yes, the command lists the other members and stops at its prompt.
   if output=$(quorate_tls "$survivor" recover "$DATA_DIR" 2>&1); then return; fi
   if [[ $output != *'cannot prompt without a terminal'* ]]; then
@@ -48,11 +45,11 @@ require_lost_quorum() {
   others=$(sed -n '/may have become a voter$/d; s/^\([^ ]*\) at .*: unreachable .*/\1/p' <<<"$output")
   for pod in $others; do
     voters=$((voters + 1))
-    if contains "$pods" "$pod" && grep -q " $pod$" <<<"$entries"; then intact=$((intact + 1)); fi
+    if contains "$pods" "$pod" && contains "$intact" "$pod"; then usable=$((usable + 1)); fi
   done
-  if ((intact * 2 <= voters)); then return; fi
+  if ((usable * 2 <= voters)); then return; fi
   roll_back "$survivor"
-  refuse "$intact of $voters voters have their data and a pod, which is a quorum. They will elect" \
+  refuse "$usable of $voters voters have their data and a pod, which is a quorum. They will elect" \
     'a leader once they can reach each other: check status.sh and their logs. If one of them can' \
     'no longer start or vote, add it to the arguments.'$'\n'"$IF_COPIED"
 }

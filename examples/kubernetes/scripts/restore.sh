@@ -39,10 +39,10 @@ verify_backup() {
 
 # The newest log has every acknowledged write, now that no replica can acknowledge another.
 save_undo_archive() {
-  local pod newest unread archive
+  local pod unread archive
   archive=before-restore-$(date -u +%Y%m%dT%H%M%SZ).tar.gz
   read_volumes "$(except "$volumes" "$abandoned")"
-  if [[ -z $entries ]]; then
+  if [[ -z $intact ]]; then
     (confirm 'No volume has intact data, so this restore cannot be undone.') || refuse 'cancelled'
     return
   fi
@@ -51,10 +51,8 @@ save_undo_archive() {
     (confirm "Undoing this restore will not bring back writes that exist only on: $unread") ||
       refuse 'cancelled'
   fi
-  newest=$(newest_of "$entries")
   # Among equal logs, the lowest ordinal is the most likely to have a pod when the restore is undone.
-  pod=$(grep -m 1 "^${newest% *} " <<<"$entries")
-  pod=${pod##* }
+  pod=$(first "$newest")
   log "Saving the data of $pod as $archive, so that this restore can be undone"
   umask 077
   if ! on_volume "$pod" "echo $pod >/tmp/$ORIGIN_FILE
@@ -94,7 +92,7 @@ if [[ $procedure == "$requested" && $phase =~ starting|finished ]]; then
 else
   usable=$(except "$pods" "$abandoned")
   [[ -n $usable ]] || fail 'every volume is abandoned: delete one pod and its claim, and do not list it'
-  target=${origin:-${usable%%$'\n'*}}
+  target=${origin:-$(first "$usable")}
   contains "$usable" "$target" || fail "$file can only be restored into $target." \
     'First give that pod a usable volume, with replace-volume.sh or scale.sh.'
   verify_backup

@@ -10,4 +10,4 @@ are_scheduled >&2 || true
 
 running=$(running_pods)
 [[ -n $running ]] || fail "no replica of $RELEASE is running in namespace $NAMESPACE"
-quorate_tls "${running%%$'\n'*}" status "$LOCAL_REPLICA" "$@"
+quorate_tls "$(first "$running")" status "$LOCAL_REPLICA" "$@"

@@ -141,7 +141,7 @@ finish_rewriting() { set_control phase=starting "abandoned=$held" "maintenance=$
 # has a leader and waits for a held pod. It accepts no writes until every replica has joined.
 are_serving_without_held() {
   if are_serving "$@"; then return 0; fi
-  [[ $(except "$pods" "$held") != "$pods" ]] && status_json "${1%%$'\n'*}" |
+  [[ $(except "$pods" "$held") != "$pods" ]] && status_json "$(first "$1")" |
     jq -e '.leader and any(.findings[]; .code == "not-bootstrapped")' >/dev/null
 }
 
@@ -181,11 +181,11 @@ last_entry() {
 
 newest_of() { printf '%s\n' "$@" | sort -k1,1n -k2,2n | tail -n 1; }
 
-# read_volumes PODS [UNVERIFIED_POD]: sets `entries` to one line "TERM INDEX POD" for each volume
-# that has data, and `corrupt` to the pods whose volumes cannot be read.
+# read_volumes PODS [UNVERIFIED_POD]: sets three lists of pods. `intact` have data, `newest` are
+# those of them with the most recent log, and `corrupt` have volumes that cannot be read.
 read_volumes() {
-  local pod files entry
-  entries='' corrupt=''
+  local pod files entry entries=''
+  corrupt=''
   for pod in $1; do
     log "Verifying the volume of $pod"
     if files=$(on_volume "$pod" "[ ! -e $DATA_DIR ] || ls $DATA_DIR") && [[ -z $files ]]; then
@@ -197,6 +197,9 @@ read_volumes() {
       corrupt+=" $pod"
     fi
   done
+  entry=$(newest_of "$entries")
+  intact=$(cut -d ' ' -f 3 <<<"$entries")
+  newest=$(sed -n "s/^${entry% *} //p" <<<"$entries")
 }
 
 # hold POD: keeps an abandoned pod from starting with data that the scripts could not put in order.
