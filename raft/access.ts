@@ -14,8 +14,8 @@ import type { BarrierReader } from './runtime/fsm/barrier-reads.ts';
 import { readIntactTerms } from './runtime/log/read-term-index.ts';
 import { type DataLoss, findUsableLog } from './runtime/log/usable-log.ts';
 import type { NodeRunner } from './runtime/node-runner.ts';
-import { type Parts, selfOf } from './runtime/parts.ts';
-import { readConfigurations } from './runtime/startup.ts';
+import { type Parts, selfOf } from './runtime/shared/node-dependencies.ts';
+import { readConfigurations } from './runtime/startup/startup.ts';
 
 /** The internals of a running node. */
 export interface NodeAccess extends StateSource {

@@ -7,12 +7,12 @@ import type { LogStore } from './ports/log.ts';
 import type { SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
-import { skippedSnapshots } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readIntactTerms } from './runtime/log/read-term-index.ts';
 import { dataLossError, findUsableLog } from './runtime/log/usable-log.ts';
-import { selfOf } from './runtime/parts.ts';
-import { readConfigurations } from './runtime/startup.ts';
+import { selfOf } from './runtime/shared/node-dependencies.ts';
+import { skippedSnapshots } from './runtime/snapshot/restore-fsm.ts';
+import { readConfigurations } from './runtime/startup/startup.ts';
 
 /**
  * Reads the latest configuration, committed or not, from a stopped node's stores without modifying

@@ -25,13 +25,6 @@ import {
   writeRecord,
 } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
-import { DurableState } from './runtime/durable/durable-state.ts';
-import {
-  checkDatabaseMark,
-  DatabaseStartup,
-  forgetDatabases,
-} from './runtime/durable/start-databases.ts';
-import { restoreNewestSnapshot, skippedSnapshots } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readIntactTerms } from './runtime/log/read-term-index.ts';
 import {
@@ -41,9 +34,21 @@ import {
   logDataLoss,
   type UsableLog,
 } from './runtime/log/usable-log.ts';
-import type { Parts } from './runtime/parts.ts';
-import { clearOldClusterState, recoveryStep, replay, writeSnapshot } from './runtime/recovery.ts';
-import { newestWithClusterID } from './runtime/startup.ts';
+import type { Parts } from './runtime/shared/node-dependencies.ts';
+import { DurableState } from './runtime/snapshot/durable-state.ts';
+import { restoreNewestSnapshot, skippedSnapshots } from './runtime/snapshot/restore-fsm.ts';
+import {
+  clearOldClusterState,
+  recoveryStep,
+  replay,
+  writeSnapshot,
+} from './runtime/startup/recovery.ts';
+import {
+  checkDatabaseMark,
+  DatabaseStartup,
+  forgetDatabases,
+} from './runtime/startup/start-databases.ts';
+import { newestWithClusterID } from './runtime/startup/startup.ts';
 import { setSliceClock } from './typed/time-slicer.ts';
 
 /**

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { createGzip, gunzipSync } from 'node:zlib';
 import { expect, test, vi } from 'vitest';
 import type { FSMSnapshot } from '../raft/ports/fsm.ts';
-import { persistInto } from '../raft/runtime/fsm/persist.ts';
+import { persistInto } from '../raft/runtime/snapshot/persist.ts';
 import { createSinkStream } from './sink-stream.ts';
 
 function sinkWith(write: (chunk: Uint8Array) => Promise<number>) {

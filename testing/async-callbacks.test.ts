@@ -17,7 +17,7 @@ import { seededRandom } from '../internal/random.ts';
 import { newObserver } from '../observer/index.ts';
 import { isMonotonicStore } from '../raft/ports/log.ts';
 import { silentMeter } from '../raft/ports/metrics.ts';
-import { SnapshotStream } from '../raft/runtime/fsm/snapshot-stream.ts';
+import { SnapshotStream } from '../raft/runtime/snapshot/snapshot-stream.ts';
 import { TimeSlices } from '../raft/typed/time-slicer.ts';
 import { newInmemSnapshotStore } from '../snapshot/index.ts';
 import { msgpackCodec } from '../snapshot/msgpack-codec.ts';

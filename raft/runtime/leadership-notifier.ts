@@ -1,8 +1,8 @@
 import { Channel, overrideNotify } from '../../internal/channel.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import type { TimerHandle } from '../../internal/time/clock.ts';
-import type { NodeContext } from './context.ts';
 import { emitLogStoreMetrics } from './metrics/log-store-metrics.ts';
+import type { NodeContext } from './shared/context.ts';
 
 /**
  * Notifications buffered for a slow `notifyCh` reader. On overflow the two oldest are dropped, so

@@ -12,8 +12,8 @@ import type { Observation } from '../node.ts';
 import { AppendEntriesRequest } from '../ports/messages.ts';
 import type { Raft } from '../raft.ts';
 import { RaftState } from '../state.ts';
-import { NODE_LIMITS } from './node-limits.ts';
 import { NodeRunner } from './node-runner.ts';
+import { NODE_LIMITS } from './shared/node-limits.ts';
 
 /** How long a shutdown waits for work in progress. */
 const SHUTDOWN_TIMEOUT_MS = 10_000;

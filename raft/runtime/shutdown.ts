@@ -1,7 +1,7 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { resolvesWithin } from '../../internal/time/wait.ts';
-import type { Parts } from './parts.ts';
+import type { Parts } from './shared/node-dependencies.ts';
 
 /** Stores and state machines that a stopped node still uses. */
 const busy = new WeakMap<object, string>();

@@ -10,7 +10,7 @@ import { throwIfError } from '../../raft/errors.ts';
 import type { Position } from '../../raft/ports/durable-fsm.ts';
 import { checkSnapshot, type FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
-import { persistInto } from '../../raft/runtime/fsm/persist.ts';
+import { persistInto } from '../../raft/runtime/snapshot/persist.ts';
 import { assertEqual } from './compare.ts';
 import type { Connect, Connection } from './durable-machine-factory.ts';
 

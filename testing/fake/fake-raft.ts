@@ -81,8 +81,8 @@ import {
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { ClosableReader, OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { EntryApplier } from '../../raft/runtime/fsm/entry-applier.ts';
-import { restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
-import { UserSnapshotFuture } from '../../raft/runtime/fsm/snapshot-loop.ts';
+import { restoreFsm } from '../../raft/runtime/snapshot/restore-fsm.ts';
+import { UserSnapshotFuture } from '../../raft/runtime/snapshot/snapshot-loop.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { abortOnSignal, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { commandError } from '../../raft/validate-command.ts';

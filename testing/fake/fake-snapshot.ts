@@ -9,10 +9,10 @@ import {
   type SnapshotSink,
   SnapshotVersionMax,
 } from '../../raft/ports/snapshot.ts';
-import { sizeMismatchError } from '../../raft/runtime/fsm/chunk-pump.ts';
-import { persistInto } from '../../raft/runtime/fsm/persist.ts';
-import { checkRestore } from '../../raft/runtime/fsm/restore-fsm.ts';
-import { snapshotTooEarly } from '../../raft/runtime/fsm/snapshot-configuration.ts';
+import { sizeMismatchError } from '../../raft/runtime/snapshot/chunk-pump.ts';
+import { persistInto } from '../../raft/runtime/snapshot/persist.ts';
+import { checkRestore } from '../../raft/runtime/snapshot/restore-fsm.ts';
+import { snapshotTooEarly } from '../../raft/runtime/snapshot/snapshot-configuration.ts';
 
 /** Serializes and releases a snapshot. */
 export async function persistToBytes(snapshot: FSMSnapshot): Promise<Uint8Array> {

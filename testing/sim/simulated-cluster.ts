@@ -7,7 +7,7 @@ import { asError } from '../../raft/errors.ts';
 import type { ApplyFuture } from '../../raft/future.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
-import { NODE_LIMITS } from '../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../raft/runtime/shared/node-limits.ts';
 import {
   checkClusterOptions,
   checkCondition,

@@ -10,7 +10,7 @@ import {
   type Raft,
   silentLogger,
 } from '../../../index.ts';
-import { BUILD_FAILED } from '../../../raft/runtime/fsm/snapshot-loop.ts';
+import { BUILD_FAILED } from '../../../raft/runtime/snapshot/snapshot-loop.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { withSnapshotWorker } from '../../../snapshot/worker/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';

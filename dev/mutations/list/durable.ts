@@ -14,7 +14,7 @@ export const durableMutants: readonly Mutant[] = [
   {
     name: 'checkpoint-before-sync-ends',
     title: 'a checkpoint is stored before the database has finished syncing',
-    file: 'raft/runtime/durable/durable-state.ts',
+    file: 'raft/runtime/snapshot/durable-state.ts',
     find: 'await this.#runSerially(used, (database) => database.sync()).catch(stopNode);',
     replace: 'this.#runSerially(used, (database) => database.sync()).catch(fail);',
     search: 'raft',
@@ -23,7 +23,7 @@ export const durableMutants: readonly Mutant[] = [
   {
     name: 'old-database-accepted',
     title: 'a node starts with a database that is behind its checkpoint',
-    file: 'raft/runtime/durable/start-databases.ts',
+    file: 'raft/runtime/startup/start-databases.ts',
     find: 'if (position === expected) return;',
     replace: 'if (index <= indexOf(expected)) return;',
     search: 'raft',
@@ -32,7 +32,7 @@ export const durableMutants: readonly Mutant[] = [
   {
     name: 'position-not-committed',
     title: 'after a restart, an older snapshot overwrites the database',
-    file: 'raft/runtime/startup.ts',
+    file: 'raft/runtime/startup/startup.ts',
     find: 'durable?.index ?? 0',
     replace: '0',
     search: 'raft',
@@ -41,7 +41,7 @@ export const durableMutants: readonly Mutant[] = [
   {
     name: 'start-does-not-swap',
     title: 'after a crash before the swap, the stale database stays in use',
-    file: 'raft/runtime/durable/start-databases.ts',
+    file: 'raft/runtime/startup/start-databases.ts',
     find: 'await this.#durable.swap(snapshot);',
     replace: 'await this.#durable.databases[0].open();',
     search: 'raft',
@@ -68,7 +68,7 @@ export const durableMutants: readonly Mutant[] = [
   {
     name: 'passes-not-compared',
     title: 'a full snapshot is sent even though its checksum differs from the sizing pass',
-    file: 'raft/runtime/durable/full-snapshots.ts',
+    file: 'raft/runtime/snapshot/full-snapshots.ts',
     find: ' || digest.checksum !== counted.checksum',
     replace: '',
     search: 'raft',
@@ -77,7 +77,7 @@ export const durableMutants: readonly Mutant[] = [
   {
     name: 'unread-snapshot-stays-open',
     title: 'an unread snapshot keeps its read transaction open forever',
-    file: 'raft/runtime/durable/full-snapshots.ts',
+    file: 'raft/runtime/snapshot/full-snapshots.ts',
     find: 'let idle = startTimer();',
     replace: 'let idle = null;',
     search: 'raft',

@@ -23,11 +23,11 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'vote-forgotten-at-restart',
     title: 'a restarted server has forgotten its vote',
-    file: 'raft/runtime/startup.ts',
+    file: 'raft/runtime/startup/startup.ts',
     find: 'term > 0 && candidate !== null ?',
     replace: 'false ?',
     search: 'raft',
-    test: 'raft/runtime/startup.test.ts',
+    test: 'raft/runtime/startup/startup.test.ts',
   },
   {
     name: 'snapshot-ignored-in-vote',

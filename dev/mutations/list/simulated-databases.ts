@@ -7,7 +7,7 @@ export const simulatedDatabaseMutants: readonly Mutant[] = [
   {
     name: 'checkpoint-without-sync',
     title: 'the log is compacted past transactions that a power loss can undo',
-    file: 'raft/runtime/durable/durable-state.ts',
+    file: 'raft/runtime/snapshot/durable-state.ts',
     find: 'database.sync()',
     replace: 'Promise.resolve()',
     search: 'raft',
@@ -34,7 +34,7 @@ export const simulatedDatabaseMutants: readonly Mutant[] = [
   {
     name: 'swap-before-snapshot-is-kept',
     title: 'a database is replaced before its snapshot is in the store',
-    file: 'raft/runtime/fsm/replace-state.ts',
+    file: 'raft/runtime/snapshot/replace-state.ts',
     find: 'await confirm?.();',
     replace:
       'await confirm?.(); if (durable) return durable.swap({ id: sink.id(), index, term }).then(close);',
@@ -44,7 +44,7 @@ export const simulatedDatabaseMutants: readonly Mutant[] = [
   {
     name: 'leader-sends-its-checkpoint',
     title: 'a follower gets the stored checkpoint in place of a full snapshot',
-    file: 'raft/runtime/replication/snapshot-sender.ts',
+    file: 'raft/runtime/snapshot/snapshot-sender.ts',
     find: 'this.#full = full;',
     replace: 'this.#full = null;',
     search: 'raft',
@@ -53,7 +53,7 @@ export const simulatedDatabaseMutants: readonly Mutant[] = [
   {
     name: 'counted-snapshot-stays-open',
     title: 'the snapshot used for the sizing pass is not released',
-    file: 'raft/runtime/durable/full-snapshots.ts',
+    file: 'raft/runtime/snapshot/full-snapshots.ts',
     find: 'await release(snapshot.counted, this.#context);',
     replace: '',
     search: 'raft',

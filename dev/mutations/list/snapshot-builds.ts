@@ -5,7 +5,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
   {
     name: 'build-reads-raw-store',
     title: 'a build reads the log store, which can lag behind the applied index',
-    file: 'raft/runtime/fsm/snapshot-build.ts',
+    file: 'raft/runtime/snapshot/snapshot-build.ts',
     find: 'await entries.read(last.index + 1, batchEnd, parts.limits.fsmBatchBytes)',
     replace: '[await parts.logs.getLog(last.index + 1)]',
     search: 'raft',
@@ -32,7 +32,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
   {
     name: 'cancelled-build-stored',
     title: 'the sink is closed although a restore has cancelled the build',
-    file: 'raft/runtime/fsm/snapshot-loop.ts',
+    file: 'raft/runtime/snapshot/snapshot-loop.ts',
     find: 'signal.throwIfAborted();\n      await performStep(',
     replace: 'await performStep(',
     search: 'raft',
@@ -41,7 +41,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
   {
     name: 'cancelled-build-falls-back',
     title: 'a cancelled build falls back to the live FSM',
-    file: 'raft/runtime/fsm/snapshot-loop.ts',
+    file: 'raft/runtime/snapshot/snapshot-loop.ts',
     find: 'signal.throwIfAborted();\n      if (!hasCode(',
     replace: 'if (!hasCode(',
     search: 'raft',
@@ -50,7 +50,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
   {
     name: 'mismatching-builder-kept',
     title: 'a builder whose output differed from the live FSM is used again',
-    file: 'raft/runtime/fsm/snapshot-loop.ts',
+    file: 'raft/runtime/snapshot/snapshot-loop.ts',
     find: 'verifier.mismatch ?? builder.failure',
     replace: 'builder.failure',
     search: 'raft',
@@ -59,7 +59,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
   {
     name: 'fallback-with-stale-index',
     title: 'a fallback stores the current state under the index of the failed build',
-    file: 'raft/runtime/fsm/snapshot-loop.ts',
+    file: 'raft/runtime/snapshot/snapshot-loop.ts',
     find: 'log.warn({ error: asError(thrown) }, BUILD_FAILED);',
     replace: `log.warn({ error: asError(thrown) }, BUILD_FAILED);
       const { snapshot } = await this.#fsm.takeSnapshot();

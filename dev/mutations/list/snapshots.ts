@@ -14,7 +14,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'restore-without-quorum',
     title: 'a leader restores a backup without asking a majority first (rule 10)',
-    file: 'raft/runtime/fsm/user-restore.ts',
+    file: 'raft/runtime/snapshot/user-restore.ts',
     find: 'await this.#verifyLeader(requestID);',
     replace: '',
     search: 'raft',
@@ -23,7 +23,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'restore-stored-unconfirmed',
     title: 'a deposed leader stores the backup that its FSM has restored (rule 10)',
-    file: 'raft/runtime/fsm/replace-state.ts',
+    file: 'raft/runtime/snapshot/replace-state.ts',
     find: 'await confirm?.();',
     replace: '',
     search: 'raft',
@@ -113,10 +113,10 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'snapshot-with-latest-members',
     title: "a snapshot is sent with the leader's newest configuration, not its own",
-    file: 'raft/runtime/replication/snapshot-sender.ts',
+    file: 'raft/runtime/snapshot/snapshot-sender.ts',
     find: 'encodeConfiguration(meta.configuration)',
     replace: 'encodeConfiguration(node.configurations.latest)',
     search: 'raft',
-    test: 'raft/runtime/replication/snapshot-sender.test.ts',
+    test: 'raft/runtime/snapshot/snapshot-sender.test.ts',
   },
 ];

@@ -23,11 +23,11 @@ export const storeMutants: readonly Mutant[] = [
   {
     name: 'start-without-sync',
     title: 'a server relies on unsynced data after a crash (rule 5)',
-    file: 'raft/runtime/startup.ts',
+    file: 'raft/runtime/startup/startup.ts',
     find: 'await syncStores(sources, currentTerm, lastLog);',
     replace: '',
     search: 'raft',
-    test: 'raft/runtime/startup-sync.test.ts',
+    test: 'raft/runtime/startup/startup-sync.test.ts',
   },
   {
     name: 'shutdown-does-not-wait',

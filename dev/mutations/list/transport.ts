@@ -23,10 +23,10 @@ export const transportMutants: readonly Mutant[] = [
   {
     name: 'part-of-a-snapshot-installed',
     title: 'a partial snapshot is installed after its connection closes',
-    file: 'raft/runtime/fsm/chunk-pump.ts',
+    file: 'raft/runtime/snapshot/chunk-pump.ts',
     find: 'if (bytes < size) throw',
     replace: 'if (bytes === 0 && size > 0) throw',
     search: 'raft',
-    test: 'raft/runtime/fsm/snapshot-receiver.test.ts',
+    test: 'raft/runtime/snapshot/snapshot-receiver.test.ts',
   },
 ];

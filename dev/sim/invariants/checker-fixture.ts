@@ -13,7 +13,7 @@ import {
   RequestVoteRequest,
   RequestVoteResponse,
 } from '../../../raft/ports/messages.ts';
-import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../../raft/runtime/shared/node-limits.ts';
 import { RaftState } from '../../../raft/state.ts';
 import {
   type ClientCall,

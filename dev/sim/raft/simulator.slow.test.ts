@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../../raft/runtime/shared/node-limits.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';

@@ -1,6 +1,6 @@
 import { type Random, seededRandom } from '../../../internal/random.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from '../../../raft/config.ts';
-import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../../raft/runtime/shared/node-limits.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import { drawProfile, type Profile } from '../../../testing/sim/world/profile.ts';
 

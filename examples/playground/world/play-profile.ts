@@ -1,4 +1,4 @@
-import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../../raft/runtime/shared/node-limits.ts';
 import type { NetworkConditions } from '../../../testing/sim/network/conditions.ts';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
 import { TRANSPORT_LIMITS } from '../../../transport/transport-limits.ts';

@@ -4,8 +4,8 @@ import { Gate } from '../../../dev/fixtures/runtime.ts';
 import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import { Raft } from '../../raft.ts';
-import { IDLE_TIMEOUT_MS } from '../../runtime/durable/full-snapshots.ts';
-import { NODE_LIMITS } from '../../runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../runtime/shared/node-limits.ts';
+import { IDLE_TIMEOUT_MS } from '../../runtime/snapshot/full-snapshots.ts';
 
 const errorsOf = ({ node }: Server) => node.lines.filter((line) => line.startsWith('error'));
 

@@ -14,8 +14,8 @@ import {
 } from '../../ports/stable.ts';
 import { getConfiguration } from '../../read-configuration.ts';
 import { type RecoverClusterOptions, recoverCluster } from '../../recover-cluster.ts';
-import { selfOf } from '../../runtime/parts.ts';
-import { readRecoveredState } from '../../runtime/recovery.ts';
+import { selfOf } from '../../runtime/shared/node-dependencies.ts';
+import { readRecoveredState } from '../../runtime/startup/recovery.ts';
 
 type Fault = 'none' | 'missing' | 'state.bin' | 'meta.json' | 'all missing' | 'all corrupt';
 const ACCEPT = { acceptDataLoss: true };

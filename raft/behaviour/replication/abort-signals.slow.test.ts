@@ -4,7 +4,7 @@ import { beforeNextSinkCloses, firstOf, startWithLeader } from '../../../dev/fix
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
 import type { Raft } from '../../raft.ts';
-import { NODE_LIMITS } from '../../runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../runtime/shared/node-limits.ts';
 import type { Timeout } from '../../timeout.ts';
 
 const x = utf8('x');

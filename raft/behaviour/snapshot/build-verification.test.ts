@@ -8,7 +8,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import { type Log, LogType } from '../../ports/log.ts';
-import { BUILD_DIFFERS } from '../../runtime/fsm/build-verifier.ts';
+import { BUILD_DIFFERS } from '../../runtime/snapshot/build-verifier.ts';
 
 const MIB = 1024 * 1024;
 

@@ -9,8 +9,8 @@ import { MemoryFileSystem } from '../../../testing/kit/memory-file-system.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import { Configuration } from '../../configuration.ts';
 import type { ClosableReader, ReadCloserWrapper, SnapshotStore } from '../../ports/snapshot.ts';
-import { restoreFsm } from '../../runtime/fsm/restore-fsm.ts';
-import { UserSnapshotFuture } from '../../runtime/fsm/snapshot-loop.ts';
+import { restoreFsm } from '../../runtime/snapshot/restore-fsm.ts';
+import { UserSnapshotFuture } from '../../runtime/snapshot/snapshot-loop.ts';
 
 async function write(store: SnapshotStore): Promise<string> {
   const sink = await store.create(1, 1, 1, new Configuration(), 1, newInmemTransport('a')[1]);

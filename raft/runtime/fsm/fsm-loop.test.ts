@@ -8,7 +8,7 @@ import { ErrRaftShutdown } from '../../errors.ts';
 import { EntryFuture, SettableFuture } from '../../future.ts';
 import type { FSM } from '../../ports/fsm.ts';
 import { type Log, LogType } from '../../ports/log.ts';
-import { InFlightEntries } from '../main-lane/pending-replies.ts';
+import { InFlightEntries } from '../shared/pending-replies.ts';
 import { FsmLoop } from './fsm-loop.ts';
 
 interface Options {

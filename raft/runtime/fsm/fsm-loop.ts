@@ -17,14 +17,14 @@ import { isLogType, type Log, LogType } from '../../ports/log.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
 import type { Abortable } from '../../timeout.ts';
 import { timeSlicerOf } from '../../typed/time-slicer.ts';
-import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
+import type { NodeContext } from '../shared/context.ts';
+import { snapshotLiveFSM } from '../snapshot/persist.ts';
+import { type RestorableSnapshot, restoreFsm } from '../snapshot/restore-fsm.ts';
+import { StateEpoch } from '../snapshot/snapshot-build.ts';
 import { BarrierReads } from './barrier-reads.ts';
 import { EntryApplier } from './entry-applier.ts';
-import { snapshotLiveFSM } from './persist.ts';
-import { type RestorableSnapshot, restoreFsm } from './restore-fsm.ts';
-import { StateEpoch } from './snapshot-build.ts';
 
 const { LogCommand, LogBarrier, LogConfiguration } = LogType;
 

@@ -7,9 +7,9 @@ import type { FSM } from '../../ports/fsm.ts';
 import type { CountingReader, SnapshotSink } from '../../ports/snapshot.ts';
 import type { SnapshotBuild } from '../../ports/snapshot-builder.ts';
 import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
+import { persistFSM } from '../snapshot/persist.ts';
+import { type RestorableSnapshot, restoreFsm } from '../snapshot/restore-fsm.ts';
 import { EntryApplier } from './entry-applier.ts';
-import { persistFSM } from './persist.ts';
-import { type RestorableSnapshot, restoreFsm } from './restore-fsm.ts';
 
 /** The parts of a {@link SnapshotBuild} that are also available in another thread. */
 interface Rebuild extends Omit<SnapshotBuild, 'base' | 'sink'> {

@@ -1,7 +1,7 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { isRangeReading, type Log, type LogStore } from '../../ports/log.ts';
-import { NODE_LIMITS, type NodeLimits } from '../node-limits.ts';
+import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
 import { LogSize } from './log-size.ts';
 import type { Watchdog } from './watchdog.ts';
 

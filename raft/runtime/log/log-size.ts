@@ -1,4 +1,4 @@
-import { NODE_LIMITS, type NodeLimits } from '../node-limits.ts';
+import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
 
 /** The end of a section of about `logMarkBytes` in the log. */
 interface Mark {

@@ -1,6 +1,6 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Log } from '../../ports/log.ts';
-import type { NodeLimits } from '../node-limits.ts';
+import type { NodeLimits } from '../shared/node-limits.ts';
 import { type Entries, takeEntries } from './entries.ts';
 
 const NONE: readonly Log[] = [];

@@ -1,6 +1,6 @@
 import { ErrLogNotFound } from '../../errors.ts';
 import { isRangeReading, type Log, type LogStore } from '../../ports/log.ts';
-import { NODE_LIMITS } from '../node-limits.ts';
+import { NODE_LIMITS } from '../shared/node-limits.ts';
 
 /**
  * Reads the next batch of a scan from `first` to `last`: as many entries as one store read returns,

@@ -22,8 +22,8 @@ import {
   type SnapshotEnd,
   writeRecord,
 } from '../../ports/stable.ts';
-import type { NodeContext } from '../context.ts';
-import { diskTimeoutMs } from '../node-limits.ts';
+import type { NodeContext } from '../shared/context.ts';
+import { diskTimeoutMs } from '../shared/node-limits.ts';
 import { sizeOf } from './entries.ts';
 import { storeTimeoutError, Watchdog, type WatchedOperation } from './watchdog.ts';
 

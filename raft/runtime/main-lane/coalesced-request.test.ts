@@ -4,8 +4,8 @@ import type { MainInput } from '../../core/input.ts';
 import { ErrLeadershipLost, ErrRaftShutdown } from '../../errors.ts';
 import { SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';
+import { PendingReplies } from '../shared/pending-replies.ts';
 import { CoalescedRequest } from './coalesced-request.ts';
-import { PendingReplies } from './pending-replies.ts';
 
 /** Creates a coalesced request for which the test acts as the core. */
 function setUp(mapResult: (value: unknown) => MaybePromise<number> = Number) {

@@ -5,8 +5,8 @@ import type { RequestID } from '../../core/state-parts.ts';
 import { ErrEnqueueTimeout, ErrRaftShutdown } from '../../errors.ts';
 import type { SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';
-import type { NodeContext } from '../context.ts';
-import type { Waiter } from './pending-replies.ts';
+import type { NodeContext } from '../shared/context.ts';
+import type { Waiter } from '../shared/pending-replies.ts';
 
 /** The subset of the node context that a request needs. */
 type RequestContext = Pick<NodeContext, 'pendingReplies' | 'isStopped' | 'post'>;

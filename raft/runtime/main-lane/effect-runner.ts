@@ -17,18 +17,18 @@ import { stepMain } from '../../core/step.ts';
 import { asError, codeOf } from '../../errors.ts';
 import type { ObservationData } from '../../observation.ts';
 import { type CommitTrackingLogStore, isCommitTracking, type Log } from '../../ports/log.ts';
-import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
-import type { SnapshotReceiver } from '../fsm/snapshot-receiver.ts';
-import type { UserRestores } from '../fsm/user-restore.ts';
 import { sizeOf } from '../log/entries.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { Outbound } from '../replication/outbound.ts';
 import type { PeerSenders } from '../replication/peer-sender.ts';
-import type { SnapshotSender } from '../replication/snapshot-sender.ts';
+import type { NodeContext } from '../shared/context.ts';
+import { EntryWaiter } from '../shared/pending-replies.ts';
+import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.ts';
+import type { SnapshotSender } from '../snapshot/snapshot-sender.ts';
+import type { UserRestores } from '../snapshot/user-restore.ts';
 import { EntryProposal, rejectProposals } from './entry-proposal.ts';
 import type { NodeTimers } from './node-timers.ts';
-import { EntryWaiter } from './pending-replies.ts';
 
 /** The components that perform effects. Kept out of `NodeContext` to avoid an import cycle. */
 export interface EffectHandlers {

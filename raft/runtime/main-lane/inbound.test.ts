@@ -26,7 +26,7 @@ import {
 import { RPC, type RPCResponse } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
 import { FsmLoop } from '../fsm/fsm-loop.ts';
-import { SnapshotReceiver } from '../fsm/snapshot-receiver.ts';
+import { SnapshotReceiver } from '../snapshot/snapshot-receiver.ts';
 import { Inbound } from './inbound.ts';
 
 const TERM = 5;

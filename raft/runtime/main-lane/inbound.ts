@@ -29,9 +29,9 @@ import {
 } from '../../ports/messages.ts';
 import type { RPC } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
-import type { NodeContext } from '../context.ts';
-import type { SnapshotReceiver } from '../fsm/snapshot-receiver.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
+import type { NodeContext } from '../shared/context.ts';
+import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.ts';
 import type { MainLane } from './main-lane.ts';
 
 /**

@@ -4,8 +4,8 @@ import { ErrRaftShutdown } from '../../errors.ts';
 import { type Future, SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 import { abortOnSignal, parseTimeout, type Timeout } from '../../timeout.ts';
-import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
+import type { NodeContext } from '../shared/context.ts';
 import { CoalescedRequest } from './coalesced-request.ts';
 
 /** Tells callers when it is safe to read the local state machine. */

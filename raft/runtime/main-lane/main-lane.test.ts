@@ -8,7 +8,7 @@ import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesRequest, RequestVoteRequest, type RPCRequest } from '../../ports/messages.ts';
 import { RPC } from '../../ports/transport.ts';
 import { Raft } from '../../raft.ts';
-import { NODE_LIMITS } from '../node-limits.ts';
+import { NODE_LIMITS } from '../shared/node-limits.ts';
 
 async function startSingleLeader() {
   const store = new ExtendedHookedStore();

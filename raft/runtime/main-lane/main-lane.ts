@@ -7,8 +7,8 @@ import { acceptsConfigurationChange } from '../../core/membership/membership.ts'
 import { acceptsEntries } from '../../core/snapshot/restore.ts';
 import { stepMain } from '../../core/step.ts';
 import { asError } from '../../errors.ts';
-import type { NodeContext } from '../context.ts';
-import type { NodeLimits } from '../node-limits.ts';
+import type { NodeContext } from '../shared/context.ts';
+import type { NodeLimits } from '../shared/node-limits.ts';
 import { type EffectRunner, LazyNow } from './effect-runner.ts';
 import { EntryProposal, type Turn } from './entry-proposal.ts';
 import type { NodeTimers } from './node-timers.ts';

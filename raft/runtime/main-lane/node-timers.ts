@@ -1,7 +1,7 @@
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import type { TimerRequest } from '../../core/effect.ts';
 import type { TimerName } from '../../core/timers.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../shared/context.ts';
 
 /**
  * The timers that the core sets. Peer and lease timers are handled immediately; the others are

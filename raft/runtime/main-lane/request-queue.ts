@@ -4,7 +4,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { ErrEnqueueTimeout } from '../../errors.ts';
-import { NODE_LIMITS, type NodeLimits } from '../node-limits.ts';
+import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
 
 /** The memory charged for a request's future and bookkeeping, in addition to its size. */
 const OVERHEAD_BYTES = 512;

@@ -33,11 +33,11 @@ import type { PeerName } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
 import { abortOnSignal, parseTimeout, type Timeout } from '../../timeout.ts';
 import { commandError } from '../../validate-command.ts';
-import type { NodeContext } from '../context.ts';
-import type { UserRestores } from '../fsm/user-restore.ts';
+import type { NodeContext } from '../shared/context.ts';
+import { EntryWaiter } from '../shared/pending-replies.ts';
+import type { UserRestores } from '../snapshot/user-restore.ts';
 import { EntryProposal } from './entry-proposal.ts';
 import type { ChangeRequest, MainLane } from './main-lane.ts';
-import { EntryWaiter } from './pending-replies.ts';
 
 /**
  * Submits API calls to the main lane, the node's serial main loop. Each call is either rejected

@@ -1,7 +1,7 @@
 import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 import { ErrLogNotFound } from '../../errors.ts';
 import type { Log, LogStore } from '../../ports/log.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../shared/context.ts';
 
 /** How often a leader measures the age of its log. */
 const INTERVAL_MS = 10_000;

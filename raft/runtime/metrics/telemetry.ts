@@ -2,7 +2,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { clockOf, loggerOf } from '../../config.ts';
 import type { ServerID } from '../../configuration.ts';
 import type { MetricName, MetricSink, MetricSpecs } from '../../ports/metrics.ts';
-import type { Parts } from '../parts.ts';
+import type { Parts } from '../shared/node-dependencies.ts';
 import { Delays } from './delays.ts';
 import { ProposalLog, type ProposalTimes } from './proposal-log.ts';
 import { SATURATION_INTERVAL_MS, Saturation } from './saturation.ts';

@@ -15,7 +15,7 @@ import {
   supportsPreVote,
   type Transport,
 } from '../../ports/transport.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../shared/context.ts';
 
 /** The reply of a server that does not support pre-votes. */
 const PRE_VOTE_UNSUPPORTED = new RaftError(

@@ -16,8 +16,8 @@ import {
 import type { Log } from '../../ports/log.ts';
 import { AppendEntriesRequest, type AppendEntriesResponse } from '../../ports/messages.ts';
 import type { AppendPipeline } from '../../ports/transport.ts';
-import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
+import type { NodeContext } from '../shared/context.ts';
 import { outcomeOf } from './outbound.ts';
 import { Throttle } from './throttle.ts';
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { newContext } from '../../../dev/fixtures/context.ts';
 import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
 import { logOf, VirtualTime } from '../../../dev/fixtures/runtime.ts';
-import { NODE_LIMITS } from '../node-limits.ts';
+import { NODE_LIMITS } from '../shared/node-limits.ts';
 import { Throttle } from './throttle.ts';
 
 /**

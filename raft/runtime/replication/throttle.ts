@@ -1,8 +1,8 @@
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { Progress } from '../../core/state-parts.ts';
 import type { Log } from '../../ports/log.ts';
-import type { NodeContext } from '../context.ts';
 import { sizeOf } from '../log/entries.ts';
+import type { NodeContext } from '../shared/context.ts';
 
 /**
  * The pause between bursts. A shorter pause raises client latency. A longer one raises the risk

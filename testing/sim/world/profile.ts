@@ -1,6 +1,6 @@
 import type { Random } from '../../../internal/random.ts';
 import { type Config, DEFAULT_MAX_COMMAND_BYTES, defaultConfig } from '../../../raft/config.ts';
-import type { NodeLimits } from '../../../raft/runtime/node-limits.ts';
+import type { NodeLimits } from '../../../raft/runtime/shared/node-limits.ts';
 import { TRANSPORT_LIMITS } from '../../../transport/transport-limits.ts';
 import type { DiskSpeed } from '../disk/disk.ts';
 import type { DelayDistribution } from '../network/conditions.ts';

@@ -1,5 +1,5 @@
 import { type Random, randomInteger } from '../../../internal/random.ts';
-import { NODE_LIMITS, type NodeLimits } from '../../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS, type NodeLimits } from '../../../raft/runtime/shared/node-limits.ts';
 import { TRANSPORT_LIMITS, type TransportLimits } from '../../../transport/transport-limits.ts';
 import { oneOf } from './one-of.ts';
 

@@ -3,9 +3,9 @@ import { writesAsHclog } from '../../../../internal/log/hclog.ts';
 import type { Logger } from '../../../../internal/log/logger.ts';
 import { asError, ErrRaftShutdown } from '../../../../raft/errors.ts';
 import type { SnapshotBuild } from '../../../../raft/ports/snapshot-builder.ts';
-import { BUILD_DIFFERS, NOT_VERIFIED } from '../../../../raft/runtime/fsm/build-verifier.ts';
-import { MemorySink } from '../../../../raft/runtime/fsm/persist.ts';
-import { BUILD_FAILED } from '../../../../raft/runtime/fsm/snapshot-loop.ts';
+import { BUILD_DIFFERS, NOT_VERIFIED } from '../../../../raft/runtime/snapshot/build-verifier.ts';
+import { MemorySink } from '../../../../raft/runtime/snapshot/persist.ts';
+import { BUILD_FAILED } from '../../../../raft/runtime/snapshot/snapshot-loop.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 
 /** The situations that a search should reach. */

@@ -1,5 +1,5 @@
 import { DEFAULT_MAX_COMMAND_BYTES } from '../../../../raft/config.ts';
-import { NODE_LIMITS } from '../../../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../../../raft/runtime/shared/node-limits.ts';
 import type { FaultKind } from '../../../../testing/sim/faults/fault-kinds.ts';
 import type { Profile } from '../../../../testing/sim/world/profile.ts';
 

@@ -1,5 +1,5 @@
 import { seededRandom } from '../../../../internal/random.ts';
-import { NODE_LIMITS } from '../../../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../../../raft/runtime/shared/node-limits.ts';
 import type { FaultKind } from '../../../../testing/sim/faults/fault-kinds.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { Profile } from '../../../../testing/sim/world/profile.ts';

@@ -2,7 +2,7 @@ import type { Diagnosis } from '../../../../addons/admin/diagnosis/diagnosis-typ
 import { REPLICA_LIMITS } from '../../../../addons/replica/replica-limits.ts';
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { asError } from '../../../../raft/errors.ts';
-import { NODE_LIMITS } from '../../../../raft/runtime/node-limits.ts';
+import { NODE_LIMITS } from '../../../../raft/runtime/shared/node-limits.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { newWorld, randomStreams, type TracedWorld } from '../../../../testing/sim/world/world.ts';

@@ -1,12 +1,12 @@
-import { formatDuration } from '../../../internal/time/duration.ts';
-import { formatServers, hasVote, votersOf } from '../../configuration.ts';
-import type { Progress } from '../../core/state-parts.ts';
-import { EMPTY_STATUS, type FollowerStatus, type NodeStatus } from '../../node-status.ts';
-import { ProtocolVersionMax, ProtocolVersionMin } from '../../ports/messages.ts';
-import { SnapshotVersionMax, SnapshotVersionMin } from '../../ports/snapshot.ts';
-import { RaftState, raftStateToString } from '../../state.ts';
-import type { NodeContext } from '../context.ts';
-import type { NodeRunner } from '../node-runner.ts';
+import { formatDuration } from '../../internal/time/duration.ts';
+import { formatServers, hasVote, votersOf } from '../configuration.ts';
+import type { Progress } from '../core/state-parts.ts';
+import { EMPTY_STATUS, type FollowerStatus, type NodeStatus } from '../node-status.ts';
+import { ProtocolVersionMax, ProtocolVersionMin } from '../ports/messages.ts';
+import { SnapshotVersionMax, SnapshotVersionMin } from '../ports/snapshot.ts';
+import { RaftState, raftStateToString } from '../state.ts';
+import type { NodeRunner } from './node-runner.ts';
+import type { NodeContext } from './shared/context.ts';
 
 /** See `Raft.status`. */
 export function statusOf(runner: NodeRunner): NodeStatus {

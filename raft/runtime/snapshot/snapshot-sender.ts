@@ -10,9 +10,9 @@ import { asError, CORRUPTION_ADVICE, hasCode, isCorruptionError } from '../../er
 import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
 import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
-import type { NodeContext } from '../context.ts';
-import type { FullSnapshots } from '../durable/full-snapshots.ts';
-import { isCurrent, isCurrentAndReachable } from './peer-sender.ts';
+import { isCurrent, isCurrentAndReachable } from '../replication/peer-sender.ts';
+import type { NodeContext } from '../shared/context.ts';
+import type { FullSnapshots } from './full-snapshots.ts';
 
 const ONLY_VOTER_ADVICE = `this is the only voter: run "${QUORATE} snapshot" before you stop it`;
 

@@ -2,8 +2,8 @@ import { bytesEqual, concatBytes } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { asError, performStep } from '../../errors.ts';
 import type { SnapshotBuilder, VerificationLimits } from '../../ports/snapshot-builder.ts';
-import type { NodeContext } from '../context.ts';
-import type { CapturedState, FsmLoop } from './fsm-loop.ts';
+import type { CapturedState, FsmLoop } from '../fsm/fsm-loop.ts';
+import type { NodeContext } from '../shared/context.ts';
 import { MemorySink, persistFSM } from './persist.ts';
 import { runBuild, type StateEpoch } from './snapshot-build.ts';
 

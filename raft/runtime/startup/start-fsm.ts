@@ -3,7 +3,7 @@ import { wrapError } from '../../errors.ts';
 import { reasonOf } from '../../failure.ts';
 import { newestSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import { RESTORING, readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
-import { type RestoreSources, restoreNewestSnapshot } from './restore-fsm.ts';
+import { type RestoreSources, restoreNewestSnapshot } from '../snapshot/restore-fsm.ts';
 
 /**
  * Restores the FSM from the newest readable snapshot at startup. Returns that snapshot and all

@@ -9,8 +9,8 @@ import type { Position } from '../../ports/durable-fsm.ts';
 import type { LogStore } from '../../ports/log.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
 import { DATABASES, readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
-import type { ReadableSnapshots } from '../fsm/restore-fsm.ts';
-import type { DurableState } from './durable-state.ts';
+import type { DurableState } from '../snapshot/durable-state.ts';
+import type { ReadableSnapshots } from '../snapshot/restore-fsm.ts';
 
 /** The remedy for a database that does not match the node's stores. */
 const REJOIN_ADVICE = `run "${QUORATE} reset DIR" and rejoin this server with a new database`;

@@ -12,7 +12,7 @@ import type {
 import type { SnapshotBuild, SnapshotBuilder } from '../../ports/snapshot-builder.ts';
 import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../shared/context.ts';
 
 /**
  * The period between two restores, during which the FSM's state equals `base` plus the applied log

@@ -8,9 +8,9 @@ import {
   type SnapshotSink,
 } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
-import type { NodeContext } from '../context.ts';
+import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
-import type { FsmLoop } from './fsm-loop.ts';
+import type { NodeContext } from '../shared/context.ts';
 import { checkRestore, type RestorableSnapshot, restoreFsm } from './restore-fsm.ts';
 
 /** The components that replace the state of an FSM. */

@@ -3,7 +3,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import { asError } from '../../errors.ts';
 import type { EntryFuture } from '../../future.ts';
-import { NODE_LIMITS } from '../node-limits.ts';
+import { NODE_LIMITS } from './node-limits.ts';
 
 /** Receives the outcome of a request, which the core identifies by ID. */
 export interface Waiter {

@@ -1,5 +1,5 @@
-import { lastIndexOf, type NodeState } from '../core/node-state.ts';
-import { RaftState } from '../state.ts';
+import { lastIndexOf, type NodeState } from '../../core/node-state.ts';
+import { RaftState } from '../../state.ts';
 
 /**
  * The state visible to the application, as of the last effect list whose writes are durable. It

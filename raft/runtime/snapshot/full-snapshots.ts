@@ -4,11 +4,11 @@ import { encodePeers } from '../../configuration-codec.ts';
 import type { FullSnapshotOptions } from '../../durable/open-state.ts';
 import { asError } from '../../errors.ts';
 import { type OpenSnapshot, SnapshotVersionMax, snapshotName } from '../../ports/snapshot.ts';
-import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
-import { findConfigurationAt } from '../fsm/snapshot-configuration.ts';
-import { type SnapshotStream, STREAM_CHUNK_BYTES, timeSliced } from '../fsm/snapshot-stream.ts';
+import type { NodeContext } from '../shared/context.ts';
 import type { DurableState } from './durable-state.ts';
+import { findConfigurationAt } from './snapshot-configuration.ts';
+import { type SnapshotStream, STREAM_CHUNK_BYTES, timeSliced } from './snapshot-stream.ts';
 
 /** A snapshot left unread for this long is released, because it pins more space with each write. */
 export const IDLE_TIMEOUT_MS = 30_000;

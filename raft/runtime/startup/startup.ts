@@ -1,26 +1,26 @@
-import { RaftError } from '../../internal/raft-error.ts';
-import type { Config } from '../config.ts';
-import { inConfiguration } from '../configuration.ts';
-import { decodePeers } from '../configuration-codec.ts';
-import { parseProposedClusterID } from '../core/admit/cluster-id.ts';
-import { FORMER_MEMBERS, FormerMembers } from '../core/admit/former-members.ts';
-import { trackConfiguration } from '../core/membership/configuration-entries.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import type { Config } from '../../config.ts';
+import { inConfiguration } from '../../configuration.ts';
+import { decodePeers } from '../../configuration-codec.ts';
+import { parseProposedClusterID } from '../../core/admit/cluster-id.ts';
+import { FORMER_MEMBERS, FormerMembers } from '../../core/admit/former-members.ts';
+import { trackConfiguration } from '../../core/membership/configuration-entries.ts';
 import {
   type Configurations,
   type InitialState,
   noConfigurations,
   type Self,
-} from '../core/node-state.ts';
-import type { ClusterID, ProposedClusterID, Vote } from '../core/state-parts.ts';
-import type { TermIndex } from '../core/term-index.ts';
+} from '../../core/node-state.ts';
+import type { ClusterID, ProposedClusterID, Vote } from '../../core/state-parts.ts';
+import type { TermIndex } from '../../core/term-index.ts';
 import {
   ErrIncompatibleLogStore,
   ErrLogNotFound,
   hasCode,
   performStep,
   wrapError,
-} from '../errors.ts';
-import type { FSM } from '../ports/fsm.ts';
+} from '../../errors.ts';
+import type { FSM } from '../../ports/fsm.ts';
 import {
   type CommitTrackingLogStore,
   isCommitTracking,
@@ -29,8 +29,8 @@ import {
   type Log,
   type LogStore,
   type MaybePromise,
-} from '../ports/log.ts';
-import type { SnapshotMeta } from '../ports/snapshot.ts';
+} from '../../ports/log.ts';
+import type { SnapshotMeta } from '../../ports/snapshot.ts';
 import {
   CAMPAIGN_INDEX,
   IDENTITY,
@@ -45,15 +45,20 @@ import {
   type SnapshotEnd,
   type StableStore,
   writeRecord,
-} from '../ports/stable.ts';
-import type { DurableState } from './durable/durable-state.ts';
-import { DatabaseStartup } from './durable/start-databases.ts';
-import { type RestoreSources, skippedSnapshots } from './fsm/restore-fsm.ts';
-import { startFsm } from './fsm/start-fsm.ts';
-import { missingEntryError, readTermsAtStartup } from './log/read-term-index.ts';
-import { scanLog } from './log/scan-log.ts';
-import { compareSnapshots, type DataLoss, dataLossError, findUsableLog } from './log/usable-log.ts';
-import { NODE_LIMITS, type NodeLimits } from './node-limits.ts';
+} from '../../ports/stable.ts';
+import { missingEntryError, readTermsAtStartup } from '../log/read-term-index.ts';
+import { scanLog } from '../log/scan-log.ts';
+import {
+  compareSnapshots,
+  type DataLoss,
+  dataLossError,
+  findUsableLog,
+} from '../log/usable-log.ts';
+import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
+import type { DurableState } from '../snapshot/durable-state.ts';
+import { type RestoreSources, skippedSnapshots } from '../snapshot/restore-fsm.ts';
+import { DatabaseStartup } from './start-databases.ts';
+import { startFsm } from './start-fsm.ts';
 
 /** The stores and the FSM from which a node starts. */
 export interface StartupDeps extends RestoreSources {

@@ -8,8 +8,8 @@ import {
 } from '../../../snapshot/inmem-snapshot-store.ts';
 import { ErrNothingNewToSnapshot, ErrRaftShutdown } from '../../errors.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
-import type { NodeContext } from '../context.ts';
-import { type CapturedState, FsmLoop } from './fsm-loop.ts';
+import { type CapturedState, FsmLoop } from '../fsm/fsm-loop.ts';
+import type { NodeContext } from '../shared/context.ts';
 import { StateEpoch } from './snapshot-build.ts';
 import { SnapshotLoop } from './snapshot-loop.ts';
 

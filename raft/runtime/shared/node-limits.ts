@@ -1,4 +1,4 @@
-import type { Config } from '../config.ts';
+import type { Config } from '../../config.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -1,13 +1,13 @@
-import { ZERO_TIME } from '../../internal/time/timestamp.ts';
-import { SkippedEntries } from '../apply-failure.ts';
-import { Configuration } from '../configuration.ts';
-import { encodeConfiguration } from '../configuration-codec.ts';
-import { FORMER_MEMBERS } from '../core/admit/former-members.ts';
-import type { ClusterID } from '../core/state-parts.ts';
-import { performStep } from '../errors.ts';
-import { checkSnapshot } from '../ports/fsm.ts';
-import { type Log, LogType, type MaybePromise } from '../ports/log.ts';
-import { SnapshotVersionMax } from '../ports/snapshot.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { SkippedEntries } from '../../apply-failure.ts';
+import { Configuration } from '../../configuration.ts';
+import { encodeConfiguration } from '../../configuration-codec.ts';
+import { FORMER_MEMBERS } from '../../core/admit/former-members.ts';
+import type { ClusterID } from '../../core/state-parts.ts';
+import { performStep } from '../../errors.ts';
+import { checkSnapshot } from '../../ports/fsm.ts';
+import { type Log, LogType, type MaybePromise } from '../../ports/log.ts';
+import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import {
   CAMPAIGN_INDEX,
   IDENTITY,
@@ -18,13 +18,13 @@ import {
   type SnapshotEnd,
   type StableStore,
   writeRecord,
-} from '../ports/stable.ts';
-import { checkDatabaseMark, forgetDatabases } from './durable/start-databases.ts';
-import { EntryApplier } from './fsm/entry-applier.ts';
-import { persistInto } from './fsm/persist.ts';
-import { scanLog } from './log/scan-log.ts';
-import { logDataLoss } from './log/usable-log.ts';
-import type { Parts } from './parts.ts';
+} from '../../ports/stable.ts';
+import { EntryApplier } from '../fsm/entry-applier.ts';
+import { scanLog } from '../log/scan-log.ts';
+import { logDataLoss } from '../log/usable-log.ts';
+import type { Parts } from '../shared/node-dependencies.ts';
+import { persistInto } from '../snapshot/persist.ts';
+import { checkDatabaseMark, forgetDatabases } from './start-databases.ts';
 import { readInitialState, type StartupDeps, type StartupState } from './startup.ts';
 
 /** The dependencies of a cluster recovery. */

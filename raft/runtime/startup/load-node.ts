@@ -1,15 +1,15 @@
-import { invalidConfig } from '../../internal/checks.ts';
-import { clockOf, loggerOf, randomOf } from '../config.ts';
-import { formatServers } from '../configuration.ts';
-import { NodeState } from '../core/node-state.ts';
-import type { SnapshotIdentity } from '../ports/snapshot.ts';
-import { assertNotWrapped, snapshotBuilderOf } from '../ports/snapshot-builder.ts';
-import { supportsPreVote } from '../ports/transport.ts';
-import { DurableState } from './durable/durable-state.ts';
-import { CheckedLogs, withStoreTimeout } from './log/checked-stores.ts';
-import { startTelemetry, type Telemetry } from './metrics/telemetry.ts';
-import { diskTimeoutMs } from './node-limits.ts';
-import { coreConfigOf, type Parts, selfOf } from './parts.ts';
+import { invalidConfig } from '../../../internal/checks.ts';
+import { clockOf, loggerOf, randomOf } from '../../config.ts';
+import { formatServers } from '../../configuration.ts';
+import { NodeState } from '../../core/node-state.ts';
+import type { SnapshotIdentity } from '../../ports/snapshot.ts';
+import { assertNotWrapped, snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
+import { supportsPreVote } from '../../ports/transport.ts';
+import { CheckedLogs, withStoreTimeout } from '../log/checked-stores.ts';
+import { startTelemetry, type Telemetry } from '../metrics/telemetry.ts';
+import { coreConfigOf, type Parts, selfOf } from '../shared/node-dependencies.ts';
+import { diskTimeoutMs } from '../shared/node-limits.ts';
+import { DurableState } from '../snapshot/durable-state.ts';
 import { readRecoveredState } from './recovery.ts';
 
 /** A node that has been loaded from its stores but is not running yet. */

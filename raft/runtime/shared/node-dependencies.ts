@@ -1,14 +1,14 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { requireSync } from '../../internal/callbacks.ts';
-import { invalidConfig } from '../../internal/checks.ts';
-import { type Config, DEFAULT_RESTORE_GRACE_MS } from '../config.ts';
-import type { CoreConfig, Self } from '../core/node-state.ts';
-import type { FSM } from '../ports/fsm.ts';
-import type { LogStore } from '../ports/log.ts';
-import type { MetricSink, MetricSinkOptions } from '../ports/metrics.ts';
-import type { SnapshotStore } from '../ports/snapshot.ts';
-import type { StableStore } from '../ports/stable.ts';
-import type { Transport } from '../ports/transport.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { requireSync } from '../../../internal/callbacks.ts';
+import { invalidConfig } from '../../../internal/checks.ts';
+import { type Config, DEFAULT_RESTORE_GRACE_MS } from '../../config.ts';
+import type { CoreConfig, Self } from '../../core/node-state.ts';
+import type { FSM } from '../../ports/fsm.ts';
+import type { LogStore } from '../../ports/log.ts';
+import type { MetricSink, MetricSinkOptions } from '../../ports/metrics.ts';
+import type { SnapshotStore } from '../../ports/snapshot.ts';
+import type { StableStore } from '../../ports/stable.ts';
+import type { Transport } from '../../ports/transport.ts';
 import type { NodeLimits } from './node-limits.ts';
 
 /** A node's user-provided dependencies. */

@@ -7,7 +7,7 @@ import { codeOf } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { RestoreMark } from '../../ports/stable.ts';
-import { FsmLoop } from './fsm-loop.ts';
+import { FsmLoop } from '../fsm/fsm-loop.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 
 /** Writes a snapshot to a sink. `steps` records each operation; the one named `failing` throws. */

@@ -16,7 +16,7 @@ import {
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotIdentity, SnapshotStore } from '../../ports/snapshot.ts';
-import { SnapshotStream } from '../fsm/snapshot-stream.ts';
+import { SnapshotStream } from './snapshot-stream.ts';
 
 /** A durable state machine call that takes longer than this logs a warning. */
 const SLOW_MS = 5000;

@@ -1,12 +1,12 @@
-import type { Clock } from '../../internal/time/clock.ts';
-import type { MainInput, PeerInput } from '../core/input.ts';
-import type { NodeState } from '../core/node-state.ts';
-import type { DurableState } from './durable/durable-state.ts';
-import type { Entries } from './log/entries.ts';
-import type { Watchdog } from './log/watchdog.ts';
-import type { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';
-import type { Telemetry } from './metrics/telemetry.ts';
-import type { Parts } from './parts.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
+import type { MainInput, PeerInput } from '../../core/input.ts';
+import type { NodeState } from '../../core/node-state.ts';
+import type { Entries } from '../log/entries.ts';
+import type { Watchdog } from '../log/watchdog.ts';
+import type { Telemetry } from '../metrics/telemetry.ts';
+import type { DurableState } from '../snapshot/durable-state.ts';
+import type { Parts } from './node-dependencies.ts';
+import type { InFlightEntries, PendingReplies } from './pending-replies.ts';
 import type { Published } from './published.ts';
 
 /** State shared by the components of a running node. `NodeRunner` passes itself to each one. */

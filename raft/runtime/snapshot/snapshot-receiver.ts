@@ -6,9 +6,9 @@ import { asError, hasCode, wrapError } from '../../errors.ts';
 import { reasonOf } from '../../failure.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
-import type { NodeContext } from '../context.ts';
+import type { FsmLoop } from '../fsm/fsm-loop.ts';
+import type { NodeContext } from '../shared/context.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
-import type { FsmLoop } from './fsm-loop.ts';
 import { type ReplaceStateDeps, replacementError, replaceState } from './replace-state.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
 

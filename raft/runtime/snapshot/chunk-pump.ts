@@ -8,9 +8,9 @@ import type { NewSnapshot } from '../../core/state-parts.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
-import type { NodeContext } from '../context.ts';
 import { Watchdog } from '../log/watchdog.ts';
-import { stallTimeoutMs } from '../node-limits.ts';
+import type { NodeContext } from '../shared/context.ts';
+import { stallTimeoutMs } from '../shared/node-limits.ts';
 
 const SENDER = 'the snapshot sender';
 

@@ -8,8 +8,8 @@ import { newDeferred } from '../../../internal/deferred.ts';
 import { codeOf, ErrRaftShutdown } from '../../errors.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 import type { OpenSnapshot, ReadableSnapshotSink, SnapshotSink } from '../../ports/snapshot.ts';
+import { FsmLoop } from '../fsm/fsm-loop.ts';
 import { Watchdog } from '../log/watchdog.ts';
-import { FsmLoop } from './fsm-loop.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 
 const STALL_TIMEOUT_MS = 10_000;

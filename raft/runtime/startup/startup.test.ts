@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import { configurationEntry, voteFor, voters } from '../../dev/fixtures/core.ts';
-import { ExtendedHookedStore, HookedStore } from '../../dev/fixtures/hooked-store.ts';
-import { logOf } from '../../dev/fixtures/runtime.ts';
-import { setUp, snapshotsOf } from '../../dev/fixtures/startup.ts';
-import { utf8 } from '../../internal/bytes.ts';
-import { hasExistingState } from '../bootstrap.ts';
-import { type Log, LogType } from '../ports/log.ts';
+import { configurationEntry, voteFor, voters } from '../../../dev/fixtures/core.ts';
+import { ExtendedHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { logOf } from '../../../dev/fixtures/runtime.ts';
+import { setUp, snapshotsOf } from '../../../dev/fixtures/startup.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { hasExistingState } from '../../bootstrap.ts';
+import { type Log, LogType } from '../../ports/log.ts';
 import {
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
   type StableStore,
-} from '../ports/stable.ts';
+} from '../../ports/stable.ts';
 import { readInitialState } from './startup.ts';
 
 const first = configurationEntry(1, 1, voters('a', 'b'));

@@ -2,7 +2,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { configurationOf } from '../../core/membership/configuration-entries.ts';
 import type { NewSnapshot } from '../../core/state-parts.ts';
 import { ErrRaftShutdown, hasCode } from '../../errors.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../shared/context.ts';
 
 /** The configuration and the cluster ID that a snapshot contains. */
 type SnapshotConfiguration = Pick<

@@ -15,10 +15,10 @@ import {
 } from '../../errors.ts';
 import type { EntryFuture, SnapshotFuture } from '../../future.ts';
 import { isReadableSnapshotSink, type SnapshotSink } from '../../ports/snapshot.ts';
-import type { NodeContext } from '../context.ts';
-import { EntryWaiter } from '../main-lane/pending-replies.ts';
+import type { FsmLoop } from '../fsm/fsm-loop.ts';
+import type { NodeContext } from '../shared/context.ts';
+import { EntryWaiter } from '../shared/pending-replies.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
-import type { FsmLoop } from './fsm-loop.ts';
 import { tooLargeToRollBack, withReadableCopy } from './readable-copy.ts';
 import { lacksFallback } from './replace-state.ts';
 import type { SnapshotReceiver } from './snapshot-receiver.ts';
