@@ -18,7 +18,7 @@ export const clientMutants: readonly Mutant[] = [
     find: 'index <= this.#finished &&',
     replace: 'index <= this.#enqueued &&',
     search: 'raft',
-    test: 'raft/runtime/main-lane/linearizable-reader.test.ts',
+    test: 'raft/runtime/main-loop/linearizable-reader.test.ts',
   },
   {
     name: 'lost-command-denied',
@@ -41,7 +41,7 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'command-not-copied',
     title: 'a command aliases a buffer that the caller reuses',
-    file: 'raft/runtime/main-lane/requests.ts',
+    file: 'raft/runtime/main-loop/requests.ts',
     find: 'data && copyEntryData(data)',
     replace: 'data',
     search: 'raft',

@@ -45,16 +45,16 @@ export const replicationMutants: readonly Mutant[] = [
     find: 'this.#context.parts.logs.storeLogs(all)',
     replace: 'void this.#context.parts.logs.storeLogs(all)',
     search: 'raft',
-    test: 'raft/runtime/main-lane/inbound.test.ts',
+    test: 'raft/runtime/main-loop/inbound.test.ts',
   },
   {
     name: 'main-lane-does-not-wait',
     title: 'the main lane handles an input before the previous write completes (rule 2)',
-    file: 'raft/runtime/main-lane/main-lane.ts',
+    file: 'raft/runtime/main-loop/main-loop.ts',
     find: 'if (pending !== undefined) {',
     replace: 'pending?.catch((error) => this.#fail(error));\nif (false) {',
     search: 'raft',
-    test: 'raft/runtime/main-lane/inbound.test.ts',
+    test: 'raft/runtime/main-loop/inbound.test.ts',
   },
   {
     name: 'sends-after-deposed',
@@ -68,11 +68,11 @@ export const replicationMutants: readonly Mutant[] = [
   {
     name: 'heartbeat-in-unwritten-term',
     title: 'a heartbeat is answered in a term that is still being written (rule 7)',
-    file: 'raft/runtime/main-lane/inbound.ts',
+    file: 'raft/runtime/main-loop/inbound.ts',
     find: 'if (this.#writer.durableTerm !== term) return null;',
     replace: '',
     search: 'raft',
-    test: 'raft/runtime/main-lane/inbound.test.ts',
+    test: 'raft/runtime/main-loop/inbound.test.ts',
   },
   {
     name: 'entries-before-their-term',

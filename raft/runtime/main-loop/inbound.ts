@@ -32,7 +32,7 @@ import { RaftState } from '../../state.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { NodeContext } from '../shared/context.ts';
 import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.ts';
-import type { MainLane } from './main-lane.ts';
+import type { MainLane } from './main-loop.ts';
 
 /**
  * Converts RPCs into inputs for the main lane, the node's serial main loop. Responds directly to

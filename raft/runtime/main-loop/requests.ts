@@ -37,7 +37,7 @@ import type { NodeContext } from '../shared/context.ts';
 import { EntryWaiter } from '../shared/pending-replies.ts';
 import type { UserRestores } from '../snapshot/user-restore.ts';
 import { EntryProposal } from './entry-proposal.ts';
-import type { ChangeRequest, MainLane } from './main-lane.ts';
+import type { ChangeRequest, MainLane } from './main-loop.ts';
 
 /**
  * Submits API calls to the main lane, the node's serial main loop. Each call is either rejected
