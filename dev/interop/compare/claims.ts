@@ -25,7 +25,7 @@ function otherLibrary(library: string, testedIn: string): Check {
 const testHelper: Check = { reason: "copies a constant that Go's test helpers do not expose" };
 const userLogger: Check = {
   reason: 'describes the fields passed to a pino-style logger, which Go does not accept',
-  testedIn: 'raft/behaviour/observing/loggers.test.ts',
+  testedIn: 'raft/test/observing/loggers.test.ts',
 };
 const truncatedStream: Check = {
   reason: 'needs a connection that ends in the middle of a request, which no API call produces',

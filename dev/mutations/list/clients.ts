@@ -45,6 +45,6 @@ export const clientMutants: readonly Mutant[] = [
     find: 'data && copyEntryData(data)',
     replace: 'data',
     search: 'raft',
-    test: 'raft/behaviour/replication/apply.test.ts',
+    test: 'raft/test/replication/apply.test.ts',
   },
 ];

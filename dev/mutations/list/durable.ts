@@ -9,7 +9,7 @@ export const durableMutants: readonly Mutant[] = [
     find: 'log.index > database.index',
     replace: 'log.index >= database.index',
     search: 'raft',
-    test: 'raft/behaviour/durable/position.test.ts',
+    test: 'raft/test/durable/position.test.ts',
   },
   {
     name: 'checkpoint-before-sync-ends',
@@ -18,7 +18,7 @@ export const durableMutants: readonly Mutant[] = [
     find: 'await this.#runSerially(used, (database) => database.sync()).catch(stopNode);',
     replace: 'this.#runSerially(used, (database) => database.sync()).catch(fail);',
     search: 'raft',
-    test: 'raft/behaviour/durable/position.test.ts',
+    test: 'raft/test/durable/position.test.ts',
   },
   {
     name: 'old-database-accepted',
@@ -27,7 +27,7 @@ export const durableMutants: readonly Mutant[] = [
     find: 'if (position === expected) return;',
     replace: 'if (index <= indexOf(expected)) return;',
     search: 'raft',
-    test: 'raft/behaviour/durable/position.test.ts',
+    test: 'raft/test/durable/position.test.ts',
   },
   {
     name: 'position-not-committed',
@@ -36,7 +36,7 @@ export const durableMutants: readonly Mutant[] = [
     find: 'durable?.index ?? 0',
     replace: '0',
     search: 'raft',
-    test: 'raft/behaviour/durable/position.test.ts',
+    test: 'raft/test/durable/position.test.ts',
   },
   {
     name: 'start-does-not-swap',
@@ -45,7 +45,7 @@ export const durableMutants: readonly Mutant[] = [
     find: 'await this.#durable.swap(snapshot);',
     replace: 'await this.#durable.databases[0].open();',
     search: 'raft',
-    test: 'raft/behaviour/durable/installing.slow.test.ts',
+    test: 'raft/test/durable/installing.slow.test.ts',
   },
   {
     name: 'swap-keeps-higher-index',
@@ -54,7 +54,7 @@ export const durableMutants: readonly Mutant[] = [
     find: 'this.#index = indexOf(position);',
     replace: 'this.#index = Math.max(this.#index, indexOf(position));',
     search: 'raft',
-    test: 'raft/behaviour/durable/installing.slow.test.ts',
+    test: 'raft/test/durable/installing.slow.test.ts',
   },
   {
     name: 'snapshot-during-replay',
@@ -63,7 +63,7 @@ export const durableMutants: readonly Mutant[] = [
     find: '() => this.#context.durable?.index ?? 0',
     replace: '() => 0',
     search: 'raft',
-    test: 'raft/behaviour/durable/full-snapshots.slow.test.ts',
+    test: 'raft/test/durable/full-snapshots.slow.test.ts',
   },
   {
     name: 'passes-not-compared',
@@ -72,7 +72,7 @@ export const durableMutants: readonly Mutant[] = [
     find: ' || digest.checksum !== counted.checksum',
     replace: '',
     search: 'raft',
-    test: 'raft/behaviour/durable/full-snapshots.slow.test.ts',
+    test: 'raft/test/durable/full-snapshots.slow.test.ts',
   },
   {
     name: 'unread-snapshot-stays-open',
@@ -81,7 +81,7 @@ export const durableMutants: readonly Mutant[] = [
     find: 'let idle = startTimer();',
     replace: 'let idle = null;',
     search: 'raft',
-    test: 'raft/behaviour/durable/full-snapshots.slow.test.ts',
+    test: 'raft/test/durable/full-snapshots.slow.test.ts',
   },
   {
     name: 'checkpoint-restored',
@@ -90,6 +90,6 @@ export const durableMutants: readonly Mutant[] = [
     find: 'if (positions === null) return yield* rest;',
     replace: 'return yield* rest;',
     search: 'raft',
-    test: 'raft/behaviour/durable/checkpoints.test.ts',
+    test: 'raft/test/durable/checkpoints.test.ts',
   },
 ];

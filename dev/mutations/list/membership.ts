@@ -27,7 +27,7 @@ export const membershipMutants: readonly Mutant[] = [
     find: 'change.unchecked === true && !hasOtherVoter(node)',
     replace: 'change.unchecked === true',
     search: 'raft',
-    test: 'raft/behaviour/membership/unchecked-join.test.ts',
+    test: 'raft/test/membership/unchecked-join.test.ts',
   },
   {
     name: 'sole-voter-keeps-committing',
@@ -36,7 +36,7 @@ export const membershipMutants: readonly Mutant[] = [
     find: 'Math.min(index, this.#matchIndexes.get(server) ?? 0)',
     replace: '(this.#matchIndexes.get(server) ?? 0)',
     search: 'raft',
-    test: 'raft/behaviour/membership/unchecked-join.test.ts',
+    test: 'raft/test/membership/unchecked-join.test.ts',
   },
   {
     name: 'sole-voter-commits-before-sync',

@@ -9,7 +9,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     find: 'await entries.read(last.index + 1, batchEnd, parts.limits.fsmBatchBytes)',
     replace: '[await parts.logs.getLog(last.index + 1)]',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/snapshot-builds.test.ts',
+    test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
   {
     name: 'build-base-survives-restore',
@@ -18,7 +18,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     find: 'new StateEpoch({ id: opened.meta.id, index, term })',
     replace: 'new StateEpoch(this.#epoch.base)',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/snapshot-builds.test.ts',
+    test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
   {
     name: 'build-ignores-base',
@@ -27,7 +27,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     find: 'if (base !== null) await restoreBase(',
     replace: 'if (false) await restoreBase(',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/snapshot-builds.test.ts',
+    test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
   {
     name: 'cancelled-build-stored',
@@ -36,7 +36,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     find: 'signal.throwIfAborted();\n      await performStep(',
     replace: 'await performStep(',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/snapshot-builds.test.ts',
+    test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
   {
     name: 'cancelled-build-falls-back',
@@ -45,7 +45,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     find: 'signal.throwIfAborted();\n      if (!hasCode(',
     replace: 'if (!hasCode(',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/snapshot-builds.test.ts',
+    test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
   {
     name: 'mismatching-builder-kept',
@@ -54,7 +54,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     find: 'verifier.mismatch ?? builder.failure',
     replace: 'builder.failure',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/build-verification.test.ts',
+    test: 'raft/test/snapshot/build-verification.test.ts',
   },
   {
     name: 'fallback-with-stale-index',
@@ -65,6 +65,6 @@ export const snapshotBuildMutants: readonly Mutant[] = [
       const { snapshot } = await this.#fsm.takeSnapshot();
       return this.#store(captured, signal, (sink) => persistInto(sink, snapshot));`,
     search: 'raft',
-    test: 'raft/behaviour/snapshot/snapshot-builds.test.ts',
+    test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
 ];

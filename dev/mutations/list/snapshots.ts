@@ -18,7 +18,7 @@ export const snapshotMutants: readonly Mutant[] = [
     find: 'await this.#verifyLeader(requestID);',
     replace: '',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/user-restore.test.ts',
+    test: 'raft/test/snapshot/user-restore.test.ts',
   },
   {
     name: 'restore-stored-unconfirmed',
@@ -27,7 +27,7 @@ export const snapshotMutants: readonly Mutant[] = [
     find: 'await confirm?.();',
     replace: '',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/blocking-restore.test.ts',
+    test: 'raft/test/snapshot/blocking-restore.test.ts',
   },
   {
     name: 'restore-not-announced',
@@ -36,7 +36,7 @@ export const snapshotMutants: readonly Mutant[] = [
     find: 'term, leader, restoring }',
     replace: 'term, leader }',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/blocking-restore.test.ts',
+    test: 'raft/test/snapshot/blocking-restore.test.ts',
   },
   {
     name: 'restore-without-lease-grace',
@@ -45,7 +45,7 @@ export const snapshotMutants: readonly Mutant[] = [
     find: 'if (graceMs > 0)',
     replace: 'if (false)',
     search: 'raft',
-    test: 'raft/behaviour/snapshot/blocking-restore.test.ts',
+    test: 'raft/test/snapshot/blocking-restore.test.ts',
   },
   {
     name: 'restore-flag-never-expires',
