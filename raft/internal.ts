@@ -4,6 +4,7 @@
  * the Raft runtime.
  */
 
+export { TIME_SLICER, TimeSlicer, TimeSlices } from '../internal/time/time-slicer.ts';
 export { readStoppedLog } from './access.ts';
 export { BatchApplyError, isEntryName, nameOfEntry } from './apply-failure.ts';
 export { assertServerName, checkComponents, SYNC_METHODS } from './arguments.ts';
@@ -71,6 +72,5 @@ export { copyValue } from './typed/copy-value.ts';
 export { FrameReader, FrameWriter, writeItems } from './typed/item-frames.ts';
 export { captureItems, restoreItems } from './typed/snapshot-items.ts';
 export { ITEM_PREVIEW_LENGTH, type StateItem, stateItemOf } from './typed/state-item.ts';
-export { TIME_SLICER, TimeSlicer, TimeSlices } from './typed/time-slicer.ts';
 export { checkParsed, encodeCommand, malformedCommandError } from './typed/typed-values.ts';
 export { commandSizeError } from './validate-command.ts';

@@ -1,5 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkStream } from '../internal/checks.ts';
+import { setSliceClock } from '../internal/time/time-slicer.ts';
 import { WallTimeCache } from '../internal/time/wall-time-cache.ts';
 import { assertBytes } from '../internal/validators.ts';
 import { type NodeAccess, newNodeAccess } from './access.ts';
@@ -51,7 +52,6 @@ import { NODE_LIMITS } from './runtime/shared/node-limits.ts';
 import { statsOf, statusOf } from './runtime/status.ts';
 import type { RaftState } from './state.ts';
 import type { Timeout } from './timeout.ts';
-import { setSliceClock } from './typed/time-slicer.ts';
 
 /**
  * A running Raft node. It takes part in leader elections, replicates the log, and applies committed

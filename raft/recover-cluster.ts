@@ -1,6 +1,7 @@
 import { newDefaultLogger } from '../internal/log/default-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { setSliceClock } from '../internal/time/time-slicer.ts';
 import { assertBoolean, objectOf, optional } from '../internal/validators.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
 import { hasExistingState } from './bootstrap.ts';
@@ -49,7 +50,6 @@ import {
   forgetDatabases,
 } from './runtime/startup/start-databases.ts';
 import { newestWithClusterID } from './runtime/startup/startup.ts';
-import { setSliceClock } from './typed/time-slicer.ts';
 
 /**
  * Returns the pre-recovery cluster ID. If recovery is repeated before the server has started,

@@ -1,6 +1,6 @@
 import { checkMethods } from '../internal/checks.ts';
-import { ClosingReader } from '../internal/held-reader.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { ClosingReader } from '../internal/releasable-reader.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { assertBytes, assertString } from '../internal/validators.ts';
 import type { Configuration } from '../raft/configuration.ts';

@@ -2,9 +2,9 @@ import { type Configuration, checkConfiguration, hasVote } from '../configuratio
 import { asError, ErrCantBootstrap, ErrNotVoter } from '../errors.ts';
 import type { Log } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
+import type { Rule } from './handler.ts';
 import { configurationProposal, trackEntries } from './membership/configuration-entries.ts';
 import { lastIndexOf, type NodeState } from './node-state.ts';
-import type { Rule } from './rule.ts';
 
 /**
  * True when this node has no state, or only the term of a bootstrap that a crash interrupted. Any

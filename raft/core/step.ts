@@ -25,6 +25,7 @@ import { onRequestVote } from './election/request-vote.ts';
 import { onReadFailed, onResign, onStoresBlocked } from './election/resign.ts';
 import { onTimeoutNow } from './election/timeout-now.ts';
 import { onHeartbeatTimeout } from './follower.ts';
+import type { InputOf, PeerRule, Rule } from './handler.ts';
 import type { MainInput, Now, PeerInput } from './input.ts';
 import {
   commitConfiguration,
@@ -60,7 +61,6 @@ import {
   sendCommitIndex,
 } from './replication/replication.ts';
 import { becomeFollower, becomeShutdown, enterFollower } from './role.ts';
-import type { InputOf, PeerRule, Rule } from './rule.ts';
 import { onSnapshotConfiguration, onSnapshotTaken } from './snapshot/compaction.ts';
 import { onInstallSnapshot, onSnapshotReceived } from './snapshot/install-snapshot.ts';
 import {

@@ -1,10 +1,10 @@
+import { TIME_SLICER, timeSlicerOf } from '../../internal/time/time-slicer.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import { throwIfError } from '../errors.ts';
 import { type DurableFSM, isDurableStorage } from '../ports/durable-fsm.ts';
 import { type BatchingFSM, checkResponses, type FSM } from '../ports/fsm.ts';
 import { type Log, LogType } from '../ports/log.ts';
 import { isItemized } from '../typed/state-item.ts';
-import { TIME_SLICER, timeSlicerOf } from '../typed/time-slicer.ts';
 import { DATABASES, Database, type FSMWithDatabases } from './database.ts';
 
 /** Cached per durable FSM, so a node can detect by identity that another node still uses it. */

@@ -1,5 +1,5 @@
-import { ClosingReader, HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { ClosingReader, HeldReader } from '../../internal/releasable-reader.ts';
 import type { OpenSnapshot, SnapshotStore } from '../ports/snapshot.ts';
 
 type Chunks = AsyncIterable<Uint8Array>;

@@ -1,5 +1,5 @@
 import { invalidArgument } from '../../internal/checks.ts';
-import type { HeldReader } from '../../internal/held-reader.ts';
+import type { HeldReader } from '../../internal/releasable-reader.ts';
 import type { FSM } from './fsm.ts';
 import type { Log } from './log.ts';
 import type { SnapshotMeta, SnapshotSink } from './snapshot.ts';

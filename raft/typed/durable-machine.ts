@@ -1,10 +1,10 @@
+import { TIME_SLICER, type TimeSlicer } from '../../internal/time/time-slicer.ts';
 import type { DurableFSM, DurableStorage, Position } from '../ports/durable-fsm.ts';
 import type { FSMSnapshot } from '../ports/fsm.ts';
 import type { Log, MaybePromise } from '../ports/log.ts';
 import type { Codec } from './item-frames.ts';
 import type { SnapshotItems } from './snapshot-items.ts';
 import type { StateItem } from './state-item.ts';
-import { TIME_SLICER, type TimeSlicer } from './time-slicer.ts';
 import { type TypedLog, TypedValues } from './typed-values.ts';
 
 /**

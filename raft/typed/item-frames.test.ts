@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { copyBytes } from '../../internal/bytes.ts';
 import { randomInteger, seededRandom } from '../../internal/random.ts';
+import { TimeSlices } from '../../internal/time/time-slicer.ts';
 import { type Codec, readItems, writeItems } from './item-frames.ts';
-import { TimeSlices } from './time-slicer.ts';
 
 const text: Codec = {
   encode: (value) => new TextEncoder().encode(String(value)),

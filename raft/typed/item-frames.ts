@@ -3,10 +3,10 @@ import { requireSync } from '../../internal/callbacks.ts';
 import { unknownVersion } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { previewValue } from '../../internal/text.ts';
+import { TimeSlices } from '../../internal/time/time-slicer.ts';
 import { asError, wrapError } from '../errors.ts';
 import type { SnapshotSink } from '../ports/snapshot.ts';
 import { ITEM_PREVIEW_LENGTH, isPair } from './state-item.ts';
-import { TimeSlices } from './time-slicer.ts';
 
 /** Serializes commands and snapshot items. Values must round-trip identically on every node. */
 export interface Codec {

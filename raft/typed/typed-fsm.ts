@@ -1,5 +1,6 @@
 import { checkMethods } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
+import { TIME_SLICER, type TimeSlicer } from '../../internal/time/time-slicer.ts';
 import { checkComponents } from '../arguments.ts';
 import type { Configuration } from '../configuration.ts';
 import { asError } from '../errors.ts';
@@ -13,7 +14,6 @@ import type { TypedDurableFSM } from './durable-machine.ts';
 import type { Codec } from './item-frames.ts';
 import type { SnapshotItems } from './snapshot-items.ts';
 import type { StateItem } from './state-item.ts';
-import { TIME_SLICER, type TimeSlicer } from './time-slicer.ts';
 import { type TypedLog, TypedValues } from './typed-values.ts';
 
 /**

@@ -1,6 +1,7 @@
 import { checkSyncMethods, requireSync } from '../../internal/callbacks.ts';
 import { describe } from '../../internal/checks.ts';
 import type { RaftError } from '../../internal/raft-error.ts';
+import { TimeSlicer } from '../../internal/time/time-slicer.ts';
 import { isError } from '../../internal/type-guards.ts';
 import { checkComponents } from '../arguments.ts';
 import { wrapError } from '../errors.ts';
@@ -11,7 +12,6 @@ import { gunzipIfCompressed } from './gunzip.ts';
 import { type Codec, readItems } from './item-frames.ts';
 import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
 import { type StateItem, stateItemOf } from './state-item.ts';
-import { TimeSlicer } from './time-slicer.ts';
 
 /**
  * A decoded command and its log entry. A state machine can declare it as

@@ -1,7 +1,7 @@
 import { assert } from '../../internal/assert.ts';
 import { concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
 import { Channel } from '../../internal/channel.ts';
-import { closeStream, HeldReader } from '../../internal/held-reader.ts';
+import { closeStream, HeldReader } from '../../internal/releasable-reader.ts';
 import { isError } from '../../internal/type-guards.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
 import { encodePeers } from '../../raft/configuration-codec.ts';

@@ -4,8 +4,8 @@ import {
   RaftState,
   type SnapshotMeta,
 } from '../../../index.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import {
   assertBoolean,
   assertBytes,

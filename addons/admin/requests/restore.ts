@@ -7,7 +7,7 @@ import {
 } from '../../../index.ts';
 import { invalidArgument, invalidConfig } from '../../../internal/checks.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import {
   assertBoolean,
   assertBytes,

@@ -12,7 +12,7 @@ import {
   type SnapshotStore,
   type StableStore,
 } from '../../../index.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import {
   asError,
   hasCode,

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { OpenSnapshot } from '../../../index.ts';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts';
 import {
   asError,

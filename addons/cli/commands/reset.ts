@@ -1,6 +1,6 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { HeldReader } from '../../../internal/held-reader.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { humanizeBytes, printable, QUORATE } from '../../../internal/text.ts';
 import { asError, DATABASES_RECORD, hasCode, readCheckpoint } from '../../../raft/internal.ts';
 import type { SendAdminRequest } from '../../admin/reset/allow-reset.ts';

@@ -1,6 +1,6 @@
 import { ErrNothingNewToSnapshot, type Raft } from '../../../index.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { clockOf, hasCode, openState } from '../../../raft/internal.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { RunnerParts } from '../runner-parts.ts';

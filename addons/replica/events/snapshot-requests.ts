@@ -5,9 +5,9 @@ import {
   RPC,
 } from '../../../index.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { asError } from '../../../raft/internal.ts';
 

@@ -8,8 +8,8 @@ import {
   SnapshotVersionMax,
 } from '../../../index.ts';
 import { unknownVersion } from '../../../internal/checks.ts';
-import { ClosingReader, HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { ClosingReader, HeldReader } from '../../../internal/releasable-reader.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { asError, openState } from '../../../raft/internal.ts';
 import { msgpackCodec } from '../../../snapshot/internal.ts';

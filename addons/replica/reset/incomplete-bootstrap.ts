@@ -1,5 +1,5 @@
 import { LogType } from '../../../index.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { NEEDED_SNAPSHOT, readCheckpoint } from '../../../raft/internal.ts';
 import type { StoredData } from '../../admin/reset/stored-data.ts';
 import { decodeEntry, isReplicaEntry } from '../commands/entry.ts';

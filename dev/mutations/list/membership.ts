@@ -59,11 +59,11 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'wiped-server-still-counts',
     title: "a server's acknowledgements still count after its disk is wiped",
-    file: 'raft/core/admit/lost-disk.ts',
+    file: 'raft/core/replication/lost-disk.ts',
     find: 'peer.leadership.commitment.resetMatchIndex(server.id);',
     replace: '',
     search: 'raft',
-    test: 'raft/core/admit/lost-disk.test.ts',
+    test: 'raft/core/replication/lost-disk.test.ts',
   },
   {
     name: 'responder-id-unchecked',

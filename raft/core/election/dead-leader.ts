@@ -3,10 +3,10 @@ import { RaftState } from '../../state.ts';
 import { isSameServer } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { reasonNotToCampaign, timeSinceContactMs } from '../follower.ts';
+import type { Rule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { setLeader } from '../role.ts';
-import type { Rule } from '../rule.ts';
 import { Candidacy, type DeadLeader } from '../state-parts.ts';
 import { campaign, sendPreVotes, verifyVoteReply } from './election.ts';
 

@@ -3,10 +3,10 @@ import { hasVote, type ServerID, votersOf } from '../../configuration.ts';
 import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { verifyOutcome } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
+import type { Rule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendNow } from '../replication/replication.ts';
-import type { Rule } from '../rule.ts';
 import type { Leadership, Progress, Transfer } from '../state-parts.ts';
 
 /** The error for a transfer without an eligible voter. */

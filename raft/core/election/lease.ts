@@ -1,11 +1,11 @@
 import { formatDuration } from '../../../internal/time/duration.ts';
 import { votersOf } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
+import type { PeerRule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { quorumSize } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
-import type { PeerRule } from '../rule.ts';
 import type { Leadership } from '../state-parts.ts';
 import { heartbeatIntervalMs, MIN_LEASE_CHECK_MS } from '../timers.ts';
 import { resign } from './resign.ts';

@@ -3,9 +3,9 @@ import { hasVote, inConfiguration } from '../../configuration.ts';
 import { type RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
 import { hasAnotherLeader, isUnknownCandidate } from '../admit/candidates.ts';
 import { senderOf } from '../admit/sender-identity.ts';
+import type { Rule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
-import type { Rule } from '../rule.ts';
 import { isUpToDate } from './request-vote.ts';
 
 const REJECTING = 'rejecting pre-vote request since';

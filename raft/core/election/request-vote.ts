@@ -5,9 +5,9 @@ import { type RequestVoteRequest, RequestVoteResponse } from '../../ports/messag
 import type { PeerName } from '../../ports/transport.ts';
 import { senderOf } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
+import type { Rule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
-import type { Rule } from '../rule.ts';
 import type { RequestID, Vote } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
 

@@ -1,9 +1,9 @@
 import { formatPeer } from '../../configuration.ts';
 import { ErrLeadershipLost } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
+import type { InputOf, PeerRule, Rule } from '../handler.ts';
 import { hasOtherVoter } from '../node-state.ts';
 import { becomeFollower } from '../role.ts';
-import type { InputOf, PeerRule, Rule } from '../rule.ts';
 import { MAX_FAILURE_SCALE } from '../timers.ts';
 
 /**

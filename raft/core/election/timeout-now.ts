@@ -3,9 +3,9 @@ import { type TimeoutNowRequest, TimeoutNowResponse } from '../../ports/messages
 import { RaftState } from '../../state.ts';
 import { isSameServer, senderOf } from '../admit/sender-identity.ts';
 import { reasonNotToCampaign } from '../follower.ts';
+import type { Rule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
-import type { Rule } from '../rule.ts';
 import { campaign } from './election.ts';
 
 /**

@@ -12,13 +12,13 @@ import {
 import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
+import type { Rule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { hasOtherVoter, lastIndexOf, type NodeState } from '../node-state.ts';
 import { resolveConfirmedReads } from '../read/verify-leader.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { dispatch } from '../replication/proposal.ts';
 import { drainReplication, replicate, returnToProbe } from '../replication/replication.ts';
-import type { Rule } from '../rule.ts';
 import { type CatchUp, type Leadership, Progress, type RequestID } from '../state-parts.ts';
 import { configurationProposal } from './configuration-entries.ts';
 import {

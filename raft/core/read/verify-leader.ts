@@ -1,10 +1,10 @@
 import { votersOf } from '../../configuration.ts';
 import { ErrNotLeader } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
+import type { Rule } from '../handler.ts';
 import type { NodeState } from '../node-state.ts';
 import { reachedByQuorum } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
-import type { Rule } from '../rule.ts';
 import type { Leadership, PendingRead, Progress } from '../state-parts.ts';
 
 /**

@@ -13,9 +13,9 @@ import {
   recordLeaderContact,
   recordRestoreFlag,
 } from '../follower.ts';
+import type { Rule } from '../handler.ts';
 import { trackEntries, truncateLog } from '../membership/configuration-entries.ts';
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
-import type { Rule } from '../rule.ts';
 import type { RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
 

@@ -2,15 +2,14 @@ import { cappedBackoffMs } from '../../../internal/time/backoff.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
 import { formatPeer } from '../../configuration.ts';
 import type { AppendEntriesResponse, WithRPCHeader } from '../../ports/messages.ts';
-import { detectFollowerDataLoss } from '../admit/lost-disk.ts';
 import { isFromThisCluster, verifyOutcome } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { maybeSendTimeoutNow } from '../election/leadership-transfer.ts';
 import { resign } from '../election/resign.ts';
+import type { InputOf, PeerRule } from '../handler.ts';
 import type { RPCOutcome } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { confirmRound } from '../read/verify-leader.ts';
-import type { InputOf, PeerRule } from '../rule.ts';
 import type { Progress } from '../state-parts.ts';
 import {
   FAILURE_WAIT_MS,
@@ -19,6 +18,7 @@ import {
   randomTimeoutMs,
 } from '../timers.ts';
 import { sendHeartbeat } from './heartbeat.ts';
+import { detectFollowerDataLoss } from './lost-disk.ts';
 import {
   backOff,
   endReplication,

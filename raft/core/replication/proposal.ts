@@ -1,10 +1,10 @@
 import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
+import type { Rule } from '../handler.ts';
 import type { Now, Proposal } from '../input.ts';
 import { trackEntries } from '../membership/configuration-entries.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
-import type { Rule } from '../rule.ts';
 import type { Leadership } from '../state-parts.ts';
 import { replicate } from './replication.ts';
 

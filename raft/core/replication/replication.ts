@@ -1,7 +1,7 @@
 import { backoffMs } from '../../../internal/time/backoff.ts';
 import type { Effects } from '../effect.ts';
+import type { PeerRule } from '../handler.ts';
 import { lastIndexOf, type NodeState, termOf } from '../node-state.ts';
-import type { PeerRule } from '../rule.ts';
 import type { Leadership, Progress } from '../state-parts.ts';
 import { FAILURE_WAIT_MS, MAX_FAILURE_SCALE, randomTimeoutMs } from '../timers.ts';
 

@@ -1,6 +1,6 @@
+import type { Rule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
-import type { Rule } from '../rule.ts';
 
 /**
  * Returns the first index that followers or joining servers still need: the last entry of an

@@ -7,10 +7,10 @@ import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import { adoptClusterID, commitClusterID } from '../admit/cluster-id.ts';
 import { isNewerThanSnapshot } from '../admit/committed-entries.ts';
 import type { Effects } from '../effect.ts';
+import type { Rule } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
 import type { NodeState } from '../node-state.ts';
-import type { Rule } from '../rule.ts';
 import type { NewSnapshot, RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
 

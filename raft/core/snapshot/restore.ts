@@ -9,12 +9,12 @@ import {
 import { LogType } from '../../ports/log.ts';
 import { SnapshotVersionMax, SnapshotVersionMin } from '../../ports/snapshot.ts';
 import type { Effects } from '../effect.ts';
+import type { PeerRule, Rule } from '../handler.ts';
 import type { RestoredMeta } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { confirmLeadership } from '../read/verify-leader.ts';
 import { dispatch } from '../replication/proposal.ts';
-import type { PeerRule, Rule } from '../rule.ts';
 import type { Leadership } from '../state-parts.ts';
 
 function restoreError(node: NodeState, { version }: RestoredMeta): Error | null {

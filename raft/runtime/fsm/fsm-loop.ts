@@ -4,6 +4,7 @@ import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
+import { timeSlicerOf } from '../../../internal/time/time-slicer.ts';
 import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
 import {
   type BatchingFSM,
@@ -16,7 +17,6 @@ import {
 import { isLogType, type Log, LogType } from '../../ports/log.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
 import type { Abortable } from '../../timeout.ts';
-import { timeSlicerOf } from '../../typed/time-slicer.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
 import type { NodeContext } from '../shared/context.ts';

@@ -1,7 +1,7 @@
 import type { Channel } from '../../../internal/channel.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { compareEntries, entriesToCompare } from '../../core/admit/log-comparison.ts';
 import { isSameServer, requestSenderError, senderOf } from '../../core/admit/sender-identity.ts';
 import { recordLeaderContact, recordRestoreFlag } from '../../core/follower.ts';

@@ -1,6 +1,6 @@
-import type { HeldReader } from '../../../internal/held-reader.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import type { HeldReader } from '../../../internal/releasable-reader.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { assertBytes } from '../../../internal/validators.ts';

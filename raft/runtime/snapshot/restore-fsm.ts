@@ -1,6 +1,6 @@
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { type Logger, silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
 import { asError, hasCause, throwIfError, wrapError } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';

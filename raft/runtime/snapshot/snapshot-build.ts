@@ -1,6 +1,6 @@
 import { onAbort } from '../../../internal/abort.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { wrapError } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type {

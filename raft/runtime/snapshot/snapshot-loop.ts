@@ -1,6 +1,6 @@
 import { requireSync } from '../../../internal/callbacks.ts';
-import { ClosingReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { ClosingReader } from '../../../internal/releasable-reader.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import { lastIndexOf } from '../../core/node-state.ts';

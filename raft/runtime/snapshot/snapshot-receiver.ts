@@ -1,5 +1,5 @@
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import { asError, hasCode, wrapError } from '../../errors.ts';

@@ -1,5 +1,5 @@
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';

@@ -1,5 +1,5 @@
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import { hasOtherVoter } from '../../core/node-state.ts';

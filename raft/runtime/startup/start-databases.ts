@@ -1,5 +1,5 @@
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import type { TermIndex } from '../../core/term-index.ts';
 import { type Positions, readCheckpoint } from '../../durable/checkpoint-format.ts';

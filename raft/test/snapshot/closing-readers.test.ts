@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
 import { InmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import { allBytes } from '../../../testing/kit/all-bytes.ts';

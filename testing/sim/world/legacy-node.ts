@@ -1,4 +1,4 @@
-import { HeldReader } from '../../../internal/held-reader.ts';
+import { HeldReader } from '../../../internal/releasable-reader.ts';
 import type { MaybePromise } from '../../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../../raft/ports/snapshot.ts';
 import {

@@ -1,8 +1,8 @@
 import type { AppendEntriesResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
-import { returnToProbe, sendNow } from '../replication/replication.ts';
 import type { Progress } from '../state-parts.ts';
+import { returnToProbe, sendNow } from './replication.ts';
 
 /**
  * Returns true if a follower has lost acknowledged entries because its disk was wiped or rolled

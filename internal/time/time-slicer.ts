@@ -1,4 +1,4 @@
-import { type Clock, hasFakeTimers, systemClock } from '../../internal/time/clock.ts';
+import { type Clock, hasFakeTimers, systemClock } from './clock.ts';
 
 /** How long encoding or decoding may run before it yields to the event loop. */
 const SLICE_MS = 5;

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { ClosingReader } from './held-reader.ts';
+import { ClosingReader } from './releasable-reader.ts';
 
 it('closes a stream that has stalled in the middle of a read', async () => {
   const download = new Readable({ read() {} });

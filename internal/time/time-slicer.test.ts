@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { TestCluster } from '../../dev/fixtures/runtime.ts';
-import { systemClock } from '../../internal/time/clock.ts';
+import { ErrRaftShutdown } from '../../raft/errors.ts';
 import { persistToBytes } from '../../testing/fake/fake-snapshot.ts';
 import { type TypedStateMachine, typed, typedFSM } from '../../typed.ts';
-import { ErrRaftShutdown } from '../errors.ts';
+import { systemClock } from './clock.ts';
 import { setSliceClock } from './time-slicer.ts';
 
 type Machine = TypedStateMachine<number, void, unknown>;
