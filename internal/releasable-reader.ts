@@ -5,8 +5,8 @@ import { hasMethod } from './type-guards.ts';
  * A byte stream that another component may read completely, partly or not at all. Its owner can
  * release the rest afterwards, exactly once.
  */
-export class HeldReader implements AsyncIterable<Uint8Array> {
-  /** The underlying stream. Iterate the `HeldReader` instead. */
+export class ReleasableReader implements AsyncIterable<Uint8Array> {
+  /** The underlying stream. Iterate the `ReleasableReader` instead. */
   readonly source: AsyncIterable<Uint8Array>;
   #iterator: AsyncIterator<Uint8Array> | null = null;
   #released = false;
@@ -20,8 +20,8 @@ export class HeldReader implements AsyncIterable<Uint8Array> {
    * Holds a stream that a caller or a transport has opened. Releasing it ends the iteration but
    * does not call `close()`, which might close the connection that the response needs.
    */
-  static borrow(source: AsyncIterable<Uint8Array>): HeldReader {
-    const held = new HeldReader(source);
+  static borrow(source: AsyncIterable<Uint8Array>): ReleasableReader {
+    const held = new ReleasableReader(source);
     held.#isBorrowed = true;
     return held;
   }
@@ -55,7 +55,7 @@ export async function closeStream(stream: object): Promise<void> {
 
 /** Implements the public `ClosableReader` for any stream. */
 export class ClosingReader implements AsyncIterable<Uint8Array> {
-  readonly #chunks: HeldReader;
+  readonly #chunks: ReleasableReader;
   readonly #release: (() => Promise<void>) | undefined;
   #ending: Promise<void> | null = null;
   /** True if `close()` came first, so the end of the iteration is not the end of the data. */
@@ -66,7 +66,7 @@ export class ClosingReader implements AsyncIterable<Uint8Array> {
    *   `finally` block does not run unless it has started
    */
   constructor(chunks: AsyncIterable<Uint8Array>, release?: () => Promise<void>) {
-    this.#chunks = new HeldReader(chunks);
+    this.#chunks = new ReleasableReader(chunks);
     this.#release = release;
   }
 

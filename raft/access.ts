@@ -14,13 +14,13 @@ import type { BarrierReader } from './runtime/fsm/barrier-reads.ts';
 import { readIntactTerms } from './runtime/log/read-term-index.ts';
 import { type DataLoss, findUsableLog } from './runtime/log/usable-log.ts';
 import type { NodeRunner } from './runtime/node-runner.ts';
-import { type Parts, selfOf } from './runtime/shared/node-dependencies.ts';
+import { type NodeDependencies, selfOf } from './runtime/shared/node-dependencies.ts';
 import { readConfigurations } from './runtime/startup/startup.ts';
 
 /** The internals of a running node. */
 export interface NodeAccess extends StateSource {
   /** The config, stores and transport that the node was started with. */
-  readonly parts: Pick<Parts, 'config' | 'logs' | 'snaps' | 'trans'>;
+  readonly dependencies: Pick<NodeDependencies, 'config' | 'logs' | 'snaps' | 'trans'>;
   /** Total size of the log entries appended since the node started. */
   appendedBytes(): number;
   /** True while so many proposals are waiting that forwarded commands must be rejected. */
@@ -42,15 +42,15 @@ export interface NodeAccess extends StateSource {
   untilSynced(index: number): Promise<void>;
 }
 
-/** @param parts the components that `runner` was started with */
-export function newNodeAccess(runner: NodeRunner, parts: Parts): NodeAccess {
+/** @param dependencies the components that `runner` was started with */
+export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies): NodeAccess {
   return {
-    parts,
+    dependencies,
     fullSnapshots: runner.fullSnapshots,
     appendedBytes: () => runner.entries.size.bytes,
     isBacklogged: () => runner.requests.isBacklogged,
     filterLog(filter) {
-      if (runner.node.log instanceof ComponentLogger) runner.node.log.filter(filter);
+      if (runner.node.logger instanceof ComponentLogger) runner.node.logger.filter(filter);
     },
     onUserRestore(listener) {
       runner.restores.onRestored = listener;

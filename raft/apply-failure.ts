@@ -25,12 +25,12 @@ export function isEntryName(value: unknown): value is string {
 export class SkippedEntries {
   readonly #names: ReadonlySet<string>;
   readonly #indexes: ReadonlySet<number>;
-  readonly #log: Logger;
+  readonly #logger: Logger;
 
-  constructor(names: readonly string[], log: Logger) {
+  constructor(names: readonly string[], logger: Logger) {
     this.#names = new Set(names);
     this.#indexes = new Set(names.map((name) => Number.parseInt(name, 10)));
-    this.#log = log;
+    this.#logger = logger;
   }
 
   /** Returns true, and logs a warning, if the entry must be skipped. */
@@ -38,9 +38,12 @@ export class SkippedEntries {
     if (!this.#indexes.has(entry.index)) return false;
     const name = nameOfEntry(entry);
     const isSkipped = this.#names.has(name);
-    if (isSkipped) this.#log.warn({ entry: name }, 'skipping an entry listed in skipEntries');
+    if (isSkipped) this.#logger.warn({ entry: name }, 'skipping an entry listed in skipEntries');
     else
-      this.#log.error({ entry: name }, 'not skipping entry: skipEntries term or checksum mismatch');
+      this.#logger.error(
+        { entry: name },
+        'not skipping entry: skipEntries term or checksum mismatch',
+      );
     return isSkipped;
   }
 }
@@ -82,12 +85,12 @@ export class ApplyError extends RaftError {
 export function reportApplyFailure(
   entries: readonly Log[],
   thrown: unknown,
-  log: Logger,
+  logger: Logger,
 ): RaftError {
   if (thrown instanceof BatchApplyError) {
     const { range } = thrown;
     const failed = entries.filter(({ index }) => index >= range.first && index <= range.last);
-    return reportApplyFailure(failed, thrown.cause, log);
+    return reportApplyFailure(failed, thrown.cause, logger);
   }
   const cause = asError(thrown);
   const [first] = entries;
@@ -100,7 +103,7 @@ export function reportApplyFailure(
     ? `entry ${entry} (${type}, ${first.data?.length ?? 0} bytes)`
     : `a batch, entries ${first.index} to ${last.index}`;
   try {
-    log.error(
+    logger.error(
       { entry, type, error: cause, stack: cause.stack },
       'the state machine failed to apply an entry, and will fail again on every server and after ' +
         'every restart: deploy a version that returns an error for this entry, or see ' +

@@ -224,7 +224,7 @@ export class EntryFuture<Response = unknown>
     return this.#outcome;
   }
 
-  /** Records that the main lane has dequeued the entry, so it may now be applied. */
+  /** Records that the main loop has dequeued the entry, so it may now be applied. */
   markDequeued(): void {
     this.#isDequeued = true;
   }

@@ -47,7 +47,7 @@ import type { ClosableReader, SnapshotMeta, SnapshotStore } from './ports/snapsh
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import { NodeRunner } from './runtime/node-runner.ts';
-import type { Parts } from './runtime/shared/node-dependencies.ts';
+import type { NodeDependencies } from './runtime/shared/node-dependencies.ts';
 import { NODE_LIMITS } from './runtime/shared/node-limits.ts';
 import { statsOf, statusOf } from './runtime/status.ts';
 import type { RaftState } from './state.ts';
@@ -73,16 +73,16 @@ export class Raft implements RaftNode {
   readonly #access: NodeAccess;
   readonly #lastContact = new WallTimeCache();
 
-  private constructor(runner: NodeRunner, parts: Parts) {
-    this.#access = newNodeAccess(runner, parts);
+  private constructor(runner: NodeRunner, dependencies: NodeDependencies) {
+    this.#access = newNodeAccess(runner, dependencies);
     this.#runner = runner;
   }
 
   /** @internal Use {@link newRaft}. */
-  static async start(parts: Parts): Promise<Raft> {
+  static async start(dependencies: NodeDependencies): Promise<Raft> {
     let raft: Raft | null = null;
-    const runner = await NodeRunner.start(parts, () => raft);
-    raft = new Raft(runner, parts);
+    const runner = await NodeRunner.start(dependencies, () => raft);
+    raft = new Raft(runner, dependencies);
     return raft;
   }
 
@@ -198,7 +198,7 @@ export class Raft implements RaftNode {
   }
 
   reloadableConfig(): ReloadableConfig {
-    return pickReloadable(this.#runner.parts.config);
+    return pickReloadable(this.#runner.dependencies.config);
   }
 
   snapshot(): SnapshotFuture<ClosableReader> {
@@ -346,7 +346,7 @@ export async function newRaft(
   stable: StableStore,
   snaps: SnapshotStore,
   trans: Transport,
-  newMetricSink?: Parts['newMetricSink'],
+  newMetricSink?: NodeDependencies['newMetricSink'],
 ): Promise<Raft> {
   validateConfig(conf);
   checkFakeTimers(conf);

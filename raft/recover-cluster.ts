@@ -35,7 +35,7 @@ import {
   logDataLoss,
   type UsableLog,
 } from './runtime/log/usable-log.ts';
-import type { Parts } from './runtime/shared/node-dependencies.ts';
+import type { NodeDependencies } from './runtime/shared/node-dependencies.ts';
 import { DurableState } from './runtime/snapshot/durable-state.ts';
 import { restoreNewestSnapshot, skippedSnapshots } from './runtime/snapshot/restore-fsm.ts';
 import {
@@ -89,7 +89,7 @@ const CHECK_SNAPSHOTS = 'check the snapshot directory, or recover another server
 
 /** Reads the log that follows the snapshot, with the same checks as startup. */
 async function readLog(
-  { logs, stable, snaps }: Pick<Parts, 'logs' | 'stable' | 'snaps'>,
+  { logs, stable, snaps }: Pick<NodeDependencies, 'logs' | 'stable' | 'snaps'>,
   snapshot: SnapshotMeta | null,
 ): Promise<UsableLog> {
   // Matches Go's message for an unreadable store.
@@ -118,7 +118,7 @@ function checkLoss(loss: DataLoss, isDurable: boolean, acceptDataLoss: boolean):
  * wrong store path looks the same, and nothing shows how many entries followed the snapshot.
  */
 async function checkSnapshotAlone(
-  { logs, stable, log }: Pick<Parts, 'logs' | 'stable'> & { readonly log: Logger },
+  { logs, stable, logger }: Pick<NodeDependencies, 'logs' | 'stable'> & { readonly logger: Logger },
   { index, term }: SnapshotMeta,
   acceptDataLoss: boolean,
 ): Promise<void> {
@@ -129,7 +129,7 @@ async function checkSnapshotAlone(
     throw dataLossError({ reason }, `check the paths of the log and stable stores. ${override}`);
   }
   const fields = { 'first-index': index + 1, reason };
-  log.warn(fields, 'data loss was accepted, recovering from a snapshot alone');
+  logger.warn(fields, 'data loss was accepted, recovering from a snapshot alone');
 }
 
 async function dropLog(logs: LogStore): Promise<void> {
@@ -188,11 +188,11 @@ export async function recoverCluster(
       'refused to recover cluster with no initial state, this is probably an operator error';
     throw new RaftError('ERR_RECOVER', text);
   }
-  const logger = conf.logger ?? newDefaultLogger('raft', conf.logOutput, conf.logLevel);
-  const log = loggerOf({ ...conf, logger });
+  const output = conf.logger ?? newDefaultLogger('raft', conf.logOutput, conf.logLevel);
+  const logger = loggerOf({ ...conf, logger: output });
   const runnable = runnableFSM(fsm);
   setSliceClock(runnable, clockOf(conf));
-  const durable = DurableState.of(runnable, clockOf(conf), log);
+  const durable = DurableState.of(runnable, clockOf(conf), logger);
   await recoveryStep('failed to check the state machine', () =>
     checkDatabaseMark({ stable, snaps, durable }, true),
   );
@@ -205,7 +205,7 @@ export async function recoverCluster(
     restoreNewestSnapshot({
       fsm: databases ?? runnable,
       snaps,
-      log,
+      logger,
       clock: clockOf(conf),
       acceptDataLoss,
     }),
@@ -221,24 +221,24 @@ export async function recoverCluster(
     );
   }
   const [snapshot = null] = snapshots;
-  const parts = {
+  const dependencies = {
     fsm: runnable,
     durable,
     logs: checkedLogs,
     stable,
     snaps,
     trans,
-    log,
+    logger,
     config: conf,
   };
-  const { terms, loss } = await readLog(parts, snapshot);
+  const { terms, loss } = await readLog(dependencies, snapshot);
   if (loss !== null) checkLoss(loss, durable !== null, acceptDataLoss);
-  else if (snapshot !== null) await checkSnapshotAlone(parts, snapshot, acceptDataLoss);
+  else if (snapshot !== null) await checkSnapshotAlone(dependencies, snapshot, acceptDataLoss);
   await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
-  await recoveryStep('failed to clear the database mark', () => forgetDatabases(parts));
+  await recoveryStep('failed to clear the database mark', () => forgetDatabases(dependencies));
   await mark('recovering');
   const from = snapshot ?? { index: 0, term: 0 };
-  const replayed = await replay(parts, from, terms.lastIndex, async (entry) => {
+  const replayed = await replay(dependencies, from, terms.lastIndex, async (entry) => {
     if (entry.type !== LogType.LogCommand) return;
     await recoveryStep(`failed to apply log at index ${entry.index}`, () =>
       runnable.apply(copyLog(entry)),
@@ -247,13 +247,17 @@ export async function recoverCluster(
   const old = await recoveryStep('failed to read cluster ID', () =>
     readOldClusterID(stable, snapshots),
   );
-  if (loss !== null) logDataLoss(log, loss);
+  if (loss !== null) logDataLoss(logger, loss);
   // The new snapshot takes the place of the lost entries, so it supersedes a corrupt snapshot and
   // no index is reused. A server that was recovered with those entries has a different state at
   // the same index, so the two must not get the same cluster ID.
   const last = loss?.last ?? replayed;
   const clusterID = recoveredClusterID(loss === null ? old : `${old}-${loss.keptIndex}`, members);
-  await writeSnapshot(parts, last, { clusterID, configuration: members, configurationIndex: 1 });
+  await writeSnapshot(dependencies, last, {
+    clusterID,
+    configuration: members,
+    configurationIndex: 1,
+  });
   await clearOldClusterState(stable);
   await recoveryStep('failed to record the snapshot', () =>
     writeRecord(stable, NEEDED_SNAPSHOT, last),

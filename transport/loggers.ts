@@ -9,7 +9,9 @@ export function newNetLogger(logger: Logger | undefined): ComponentLogger {
 }
 
 /** Converts a logger or output stream to the `logger` field of a transport config. */
-export function toLoggerOption(log: Logger | LineOutput | null | undefined): { logger?: Logger } {
-  if (log === null || log === undefined) return {};
-  return { logger: 'write' in log ? newDefaultLogger('raft-net', log) : log };
+export function toLoggerOption(logger: Logger | LineOutput | null | undefined): {
+  logger?: Logger;
+} {
+  if (logger === null || logger === undefined) return {};
+  return { logger: 'write' in logger ? newDefaultLogger('raft-net', logger) : logger };
 }

@@ -80,7 +80,7 @@ export function adminProtocol(target: Omit<AdminTarget, 'dialler'>): Protocol {
  */
 export function serveAdmin(raft: Raft): void {
   if (!Raft.is(raft)) throwInvalid('raft', 'the node that newRaft() resolves with', raft);
-  const { config, logs, snaps: snapshots, trans: transport } = raft.access.parts;
+  const { config, logs, snaps: snapshots, trans: transport } = raft.access.dependencies;
   const logger = loggerOf(config);
   const clock = clockOf(config);
   const monitor = new NodeMonitor(config, logger);

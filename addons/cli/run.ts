@@ -15,7 +15,7 @@ import { addMembers, addSnapshot, addTransfer } from './commands/members.ts';
 import { addRecover } from './commands/recover.ts';
 import { addReset } from './commands/reset.ts';
 import { addStatus } from './commands/status.ts';
-import { addVerify } from './commands/verify.ts';
+import { addVerifyCommand } from './commands/verify.ts';
 import { Command, CommanderError } from './libraries.ts';
 import { Exit, Failure } from './terminal/exit.ts';
 import { WIDTH } from './terminal/format.ts';
@@ -41,7 +41,7 @@ const SUBCOMMANDS = [
   addInspect,
 
   // Offline maintenance.
-  addVerify,
+  addVerifyCommand,
   addReset,
   addRecover,
   addImport,

@@ -25,8 +25,8 @@ import {
 import {
   type AnyOptions,
   buildRaftConfig,
-  describesDisklessWorker,
   disklessWorkerOptions,
+  isDisklessWorkerOptions,
   readReplicaOptions,
   readStore,
   readStream,
@@ -121,7 +121,7 @@ function resolveIdentity({
 /** Fills in a diskless worker's ID, or the default address of a replica that uses `discover`. */
 function withDefaults(options: AnyOptions, platform: Platform): AnyOptions {
   if (platform.newWorkerName !== undefined) {
-    if (describesDisklessWorker(options))
+    if (isDisklessWorkerOptions(options))
       return disklessWorkerOptions(options, platform.newWorkerName());
     rejectDisklessVoter(options);
   }

@@ -20,7 +20,7 @@ export function boundDisklessLog(
     const appendedBytes = raft.access.appendedBytes();
     const logBytes = appendedBytes - compactedBytes;
     if (logBytes < maxBytes) return;
-    const [snapshot] = await raft.access.parts.snaps.list();
+    const [snapshot] = await raft.access.dependencies.snaps.list();
     if (logBytes < (snapshot?.size ?? 0)) return;
     // Updated first, so that a failing snapshot is not retried at every check.
     compactedBytes = appendedBytes;

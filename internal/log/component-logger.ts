@@ -148,13 +148,13 @@ interface Interval {
  * first line of the next window reports the number dropped in its `suppressed` field.
  */
 export class RateLimitedLogger {
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #maxLines: number;
   readonly #intervals = new Map<string, Interval>();
 
   /** @param maxLines the maximum lines per subject per minute */
-  constructor(log: Logger, maxLines = 1) {
-    this.#log = log;
+  constructor(logger: Logger, maxLines = 1) {
+    this.#logger = logger;
     this.#maxLines = maxLines;
   }
 
@@ -175,12 +175,12 @@ export class RateLimitedLogger {
     const last = this.#intervals.get(key);
     if (last !== undefined && nowMs - last.startMs < INTERVAL_MS) {
       last.lines += 1;
-      if (last.lines <= this.#maxLines) this.#log[level](fields, message);
+      if (last.lines <= this.#maxLines) this.#logger[level](fields, message);
       return;
     }
     this.#intervals.set(key, { startMs: nowMs, lines: 1 });
     const suppressed = (last?.lines ?? 0) - this.#maxLines;
-    this.#log[level](suppressed > 0 ? { ...fields, suppressed } : fields, message);
+    this.#logger[level](suppressed > 0 ? { ...fields, suppressed } : fields, message);
   }
 
   #canTrack(subject: string, nowMs: number): boolean {

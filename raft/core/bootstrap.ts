@@ -2,7 +2,7 @@ import { type Configuration, checkConfiguration, hasVote } from '../configuratio
 import { asError, ErrCantBootstrap, ErrNotVoter } from '../errors.ts';
 import type { Log } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
-import type { Rule } from './handler.ts';
+import type { Handler } from './handler.ts';
 import { configurationProposal, trackEntries } from './membership/configuration-entries.ts';
 import { lastIndexOf, type NodeState } from './node-state.ts';
 
@@ -30,7 +30,7 @@ function bootstrapError(node: NodeState, configuration: Configuration): Error | 
  * Bootstraps a running node by writing the configuration at index 1, term 1. Every bootstrapped
  * server must be given the same configuration. Go: `liveBootstrap`.
  */
-export const onBootstrap: Rule<'bootstrap'> = (node, { configuration, requestID }, now, out) => {
+export const onBootstrap: Handler<'bootstrap'> = (node, { configuration, requestID }, now, out) => {
   const error = bootstrapError(node, configuration);
   if (error !== null) return out.fail(requestID, error);
   // Unlike membership changes, protocol version 2 still uses the legacy format here, because

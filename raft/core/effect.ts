@@ -23,7 +23,7 @@ import type {
 import type { PeerTimerName, TimerName } from './timers.ts';
 
 /**
- * Effects that must finish before the next one in the list starts. Only the main lane may use them.
+ * Effects that must finish before the next one in the list starts. Only the main loop may use them.
  */
 export type BlockingEffect =
   /** Saves the term and, when given, the vote, as one write. */

@@ -107,7 +107,7 @@ export function onHeartbeatTimeout(node: NodeState, now: Now, out: Effects): voi
   if (node.isLeaderRestoring && silentMs < node.config.restoreGraceMs) {
     const remaining = formatDuration(Math.round(node.config.restoreGraceMs - silentMs));
     const fields = { 'leader-id': leaderID, remaining };
-    node.log.warn(fields, 'leader is silent while restoring a snapshot, postponing election');
+    node.logger.warn(fields, 'leader is silent while restoring a snapshot, postponing election');
     return;
   }
   out.push({ kind: 'observe', data: { kind: 'HeartbeatTimeoutObservation' } });
@@ -117,11 +117,11 @@ export function onHeartbeatTimeout(node: NodeState, now: Now, out: Effects): voi
     out.recordMetric('raft.transition.heartbeat_timeout', 1);
   }
   if (reason !== null) {
-    if (!node.warnedNoElection) node.log.warn({}, reason);
+    if (!node.warnedNoElection) node.logger.warn({}, reason);
     node.warnedNoElection = true;
     return;
   }
-  node.log.warn(
+  node.logger.warn(
     { 'last-leader-addr': leaderAddress, 'last-leader-id': leaderID },
     'heartbeat timeout reached, starting election',
   );

@@ -85,7 +85,7 @@ export interface VoteResult<Reply> {
   readonly outcome: RPCOutcome<Reply>;
 }
 
-/** Inputs of the main lane: everything that can change term, vote, role or log. */
+/** Inputs of the main loop: everything that can change term, vote, role or log. */
 export type MainInput =
   | { readonly kind: 'start' }
   | { readonly kind: 'timer'; readonly timer: Exclude<TimerName, 'lease'> }
@@ -152,7 +152,7 @@ interface PeerResult<Reply> extends WithPeer {
   readonly outcome: RPCOutcome<Reply>;
 }
 
-/** Inputs of a peer's lane: they change only progress, contact times and match indexes. */
+/** Inputs of a peer's loop: they change only progress, contact times and match indexes. */
 export type PeerInput =
   | { readonly kind: 'appended'; readonly leadership: Leadership; readonly index: number }
   | {

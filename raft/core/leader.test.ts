@@ -13,7 +13,7 @@ import {
   server,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   timersOf,
   voteRequestFrom,
   voters,
@@ -93,7 +93,7 @@ describe('a leader that steps down', () => {
     ]);
     expect(timersOf(out)).toEqual(['lease=off', 'transfer=off', 'heartbeat=1000']);
     expect(node).toMatchObject({ leadership: null, lastContactMs: 70 });
-    expect(stepPeerLane(node, { kind: 'appended', leadership, index: 9 }).list).toEqual([]);
+    expect(stepPeerLoop(node, { kind: 'appended', leadership, index: 9 }).list).toEqual([]);
   });
 
   it('stops replication to removed servers too', () => {
@@ -134,7 +134,7 @@ describe('a re-elected leader', () => {
     const { leadership: second } = elect(node, 5000);
     expect(leadershipOf(node)).toBe(second);
     expect(second).not.toBe(first);
-    stepPeerLane(node, { kind: 'appended', leadership: first, index: 99 });
+    stepPeerLoop(node, { kind: 'appended', leadership: first, index: 99 });
     expect(second.commitment.matchIndexOf('a')).toBe(0);
     const late = step(node, { kind: 'newerTerm', leadership: first, term: 99 });
     expect(kindsOf(late)).toEqual([]);

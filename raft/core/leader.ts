@@ -18,7 +18,7 @@ import { Leadership } from './state-parts.ts';
  */
 export function startLeadership(node: NodeState, now: Now, out: Effects): void {
   out.recordMetric('raft.state.leader', 1);
-  node.log.info({ leader: describeNode(node.self.address, node.role) }, 'entering leader state');
+  node.logger.info({ leader: describeNode(node.self.address, node.role) }, 'entering leader state');
   const { latest } = node.configurations;
   const commitment = new Commitment(latest, lastIndexOf(node) + 1);
   const leadership = new Leadership(node.currentTerm, commitment);

@@ -26,8 +26,8 @@ describe('NodeState constructor', () => {
     const terms = new TermIndex();
     const nothing = { ...newNode(), currentTerm: 0, terms, snapshotIndex: 0, snapshotTerm: 0 };
     const initial = { ...nothing, configurations };
-    const { config, random, log } = newNode();
-    const node = new NodeState(selfOf('a'), config, random, log, initial);
+    const { config, random, logger } = newNode();
+    const node = new NodeState(selfOf('a'), config, random, logger, initial);
     configurations.latestIndex = 7;
     configurations.committed = voters('x');
     expect(node.configurations).toEqual(noConfigurations());

@@ -86,7 +86,7 @@ export class NodeState {
   readonly self: Self;
   readonly config: CoreConfig;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 
   // Persistent state: each change is written before any effect that depends on it.
   currentTerm: number;
@@ -135,7 +135,7 @@ export class NodeState {
   leadership: Leadership | null = null;
   /** TimeoutNow started this candidacy: it skips pre-vote and sets `leadershipTransfer`. */
   candidateFromTransfer = false;
-  /** The snapshot that is being received; the main lane handles nothing else meanwhile. */
+  /** The snapshot that is being received; the main loop handles nothing else meanwhile. */
   installation: NewSnapshot | null = null;
   readonly addresses = new PeerAddresses();
   readonly rejectedPeers = new RejectedPeers();
@@ -144,12 +144,18 @@ export class NodeState {
   /** The term of the last leader contact, and when contact last resumed after a long gap. */
   contact: { readonly term: number; silenceEndedMs?: number } = { term: 0 };
 
-  constructor(self: Self, config: CoreConfig, random: Random, log: Logger, initial: InitialState) {
+  constructor(
+    self: Self,
+    config: CoreConfig,
+    random: Random,
+    logger: Logger,
+    initial: InitialState,
+  ) {
     this.self = self;
     this.config = config;
     this.random = random;
-    this.log = log;
-    this.limitedLogger = new RateLimitedLogger(log);
+    this.logger = logger;
+    this.limitedLogger = new RateLimitedLogger(logger);
     this.currentTerm = initial.currentTerm;
     this.vote = initial.vote;
     this.terms = initial.terms;

@@ -1,6 +1,6 @@
 import { RaftState } from '../state.ts';
 import { resetElectionTimeout } from './election/election.ts';
-import type { Rule } from './handler.ts';
+import type { Handler } from './handler.ts';
 import { sendHeartbeat } from './replication/heartbeat.ts';
 
 /**
@@ -8,7 +8,7 @@ import { sendHeartbeat } from './replication/heartbeat.ts';
  * set. The exception is a shorter heartbeat timeout: followers check for leader contact
  * immediately, and a leader sends heartbeats immediately. Go: `ReloadConfig`.
  */
-export const onReloadConfig: Rule<'reloadConfig'> = (node, reloaded, now, out) => {
+export const onReloadConfig: Handler<'reloadConfig'> = (node, reloaded, now, out) => {
   const { config } = node;
   const isShorter = reloaded.heartbeatTimeoutMs < config.heartbeatTimeoutMs;
   config.heartbeatTimeoutMs = reloaded.heartbeatTimeoutMs;

@@ -54,7 +54,7 @@ export function becomeFollower(node: NodeState, now: Now, out: Effects): void {
 export function enterFollower(node: NodeState, out: Effects): void {
   out.recordMetric('raft.state.follower', 1);
   node.warnedNoElection = false;
-  node.log.info(
+  node.logger.info(
     {
       follower: describeNode(node.self.address, node.role),
       'leader-address': node.leaderAddress,

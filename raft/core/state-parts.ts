@@ -155,7 +155,7 @@ export class Leadership {
   readonly abortedCatchUps = new Map<ServerID, number>();
   /** A follower's list of former members may be incomplete, so a no-op must repeat it. */
   mustAnnounce = false;
-  /** A step-down is queued on the main lane. Peer lanes ignore all inputs until it runs. */
+  /** A step-down is queued on the main loop. Peer loops ignore all inputs until it runs. */
   isResigning = false;
   readonly reads = new PendingReads();
   /** A sequence number for requests to peers, used to tell which were sent after a read began. */
@@ -282,9 +282,9 @@ export interface CatchUp {
   silentTimeouts: number;
   lastContactMs: number;
   lastError: Error | null;
-  /** Why the server cannot be added; the main lane then ends the attempt. */
+  /** Why the server cannot be added; the main loop then ends the attempt. */
   failure: RaftError | null;
-  /** The main lane was notified, and has not handled it yet. */
+  /** The main loop was notified, and has not handled it yet. */
   reported: boolean;
 }
 

@@ -12,7 +12,7 @@ import {
   peerOf,
   recordingLogger,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   timersOf,
   voteRequestFrom,
   voters,
@@ -153,7 +153,7 @@ describe('a node that is shut down', () => {
       expect([out.list, out.timers]).toEqual([[], []]);
     }
     const sendHeartbeat = { kind: 'peerTimer', peer, timer: 'nextHeartbeat' } as const;
-    expect(stepPeerLane(node, sendHeartbeat).list).toEqual([]);
+    expect(stepPeerLoop(node, sendHeartbeat).list).toEqual([]);
   });
 });
 
@@ -169,7 +169,7 @@ describe('stepPeer', () => {
     markAppended(node, 2);
     const peer = peerOf(node, 'b');
     const known = { leadership: leadershipOf(node), peer, epoch: peer.epoch };
-    const out = stepPeerLane(node, { kind: 'sendFailed', ...known, error: new Error('lost') });
+    const out = stepPeerLoop(node, { kind: 'sendFailed', ...known, error: new Error('lost') });
     expect(kindsOf(out)).toEqual([]);
     leadership.commitment.match('b', 2);
     expect(own(node)).toEqual(before);

@@ -25,7 +25,7 @@ import { onRequestVote } from './election/request-vote.ts';
 import { onReadFailed, onResign, onStoresBlocked } from './election/resign.ts';
 import { onTimeoutNow } from './election/timeout-now.ts';
 import { onHeartbeatTimeout } from './follower.ts';
-import type { InputOf, PeerRule, Rule } from './handler.ts';
+import type { Handler, InputOf, PeerHandler } from './handler.ts';
 import type { MainInput, Now, PeerInput } from './input.ts';
 import {
   commitConfiguration,
@@ -71,8 +71,8 @@ import {
 } from './snapshot/restore.ts';
 import { followNewerTerm } from './term.ts';
 
-/** The handler for each main-lane input. */
-const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
+/** The handler for each main-loop input. */
+const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
   start: (node, _, _now, out) => {
     commitConfiguration(node);
     commitClusterID(node, out);
@@ -122,7 +122,7 @@ const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
 };
 
 /**
- * Runs one synchronous step of the main lane: dispatches the input to its handler, which appends
+ * Runs one synchronous step of the main loop: dispatches the input to its handler, which appends
  * effects to `out` in execution order.
  */
 export function stepMain(node: NodeState, input: MainInput, now: Now, out: Effects): void {
@@ -140,7 +140,7 @@ function dispatchMainInput<K extends MainInput['kind']>(
   now: Now,
   out: Effects,
 ): void {
-  mainRules[kind](node, input, now, out);
+  mainHandlers[kind](node, input, now, out);
 }
 
 function onTimer(node: NodeState, { timer }: InputOf<'timer'>, now: Now, out: Effects): void {
@@ -178,7 +178,7 @@ function onCommitAdvanced(
   startDeferredReads(node, leadership, out);
   sendCommitIndex(node, leadership, out);
   if (leadership.mustAnnounce) {
-    // Use a separate step: while this one waits for the disk, peer lanes could try to read the new
+    // Use a separate step: while this one waits for the disk, peer loops could try to read the new
     // entry before it exists.
     out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
   }
@@ -186,7 +186,7 @@ function onCommitAdvanced(
   if (ended === null) return;
   const shutsDown = ended === 'removed' && node.config.shutdownOnRemove;
   const next = shutsDown ? 'shutting down' : 'transitioning to follower';
-  node.log.info({}, `${ended} ourself, ${next}`);
+  node.logger.info({}, `${ended} ourself, ${next}`);
   // Step down immediately, or a removed leader could still accept a queued change.
   becomeFollower(node, now, out);
   if (shutsDown) out.push({ kind: 'shutdownSelf' });
@@ -199,7 +199,7 @@ function onNewerTerm(
   out: Effects,
 ): void {
   if (node.leadership !== leadership || term <= node.currentTerm) return;
-  node.log.warn({}, 'new leader elected, stepping down');
+  node.logger.warn({}, 'new leader elected, stepping down');
   followNewerTerm(node, term, now, out);
 }
 
@@ -214,9 +214,9 @@ function rejectAfterShutdown(input: MainInput, out: Effects): void {
 }
 
 /**
- * One step of a peer's lane. It may run while the main lane waits for the disk. This is safe
+ * One step of a peer's loop. It may run while the main loop waits for the disk. This is safe
  * because it changes only progress, contact times and match indexes, and posts everything else to
- * the main lane.
+ * the main loop.
  */
 export function stepPeer(node: NodeState, input: PeerInput, out: Effects): void {
   const { leadership } = 'peer' in input ? input.peer : input;
@@ -232,8 +232,8 @@ export function stepPeer(node: NodeState, input: PeerInput, out: Effects): void 
   if (catchUp !== undefined) advanceCatchUp(node, catchUp, input, out);
 }
 
-/** The handler for each peer-lane input. */
-const peerRules: { readonly [K in PeerInput['kind']]: PeerRule<K> } = {
+/** The handler for each peer-loop input. */
+const peerHandlers: { readonly [K in PeerInput['kind']]: PeerHandler<K> } = {
   appended: (node, { leadership, index }, out) => {
     if (!leadership.commitment.match(node.self.id, index)) return;
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
@@ -265,5 +265,5 @@ function dispatchPeerInput<K extends PeerInput['kind']>(
   input: InputOf<K>,
   out: Effects,
 ): void {
-  peerRules[kind](node, input, out);
+  peerHandlers[kind](node, input, out);
 }

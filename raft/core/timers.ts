@@ -4,7 +4,7 @@ import type { Random } from '../../internal/random.ts';
  * Node timers, each with the function that starts it. A node has at most one of each:
  * - `heartbeat`: a follower checks for recent leader contact (`enterFollower`)
  * - `election`: a candidate's election times out (`resetElectionTimeout`)
- * - `lease`: a leader checks quorum contact, outside the main lane (`startLeadership`)
+ * - `lease`: a leader checks quorum contact, outside the main loop (`startLeadership`)
  * - `transfer`: a leadership transfer times out (`onTransfer`)
  * - `deadLeader`: the next step of fast failover is due (`onDisconnected`)
  */

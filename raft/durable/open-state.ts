@@ -1,5 +1,5 @@
 import { RaftError } from '../../internal/raft-error.ts';
-import { ClosingReader, HeldReader } from '../../internal/releasable-reader.ts';
+import { ClosingReader, ReleasableReader } from '../../internal/releasable-reader.ts';
 import type { OpenSnapshot, SnapshotStore } from '../ports/snapshot.ts';
 
 type Chunks = AsyncIterable<Uint8Array>;
@@ -40,10 +40,10 @@ async function openNewest(store: Store, { convert }: FullSnapshotOptions): Promi
   if (newest === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'there is no snapshot');
   const opened = await store.open(newest.id);
   if (convert === undefined) return opened;
-  const read = new HeldReader(opened.reader);
+  const read = new ReleasableReader(opened.reader);
   let size = 0;
   try {
-    const counted = new HeldReader((await store.open(newest.id)).reader);
+    const counted = new ReleasableReader((await store.open(newest.id)).reader);
     try {
       for await (const chunk of convert(counted)) size += chunk.length;
     } finally {

@@ -284,7 +284,7 @@ export type RPCReply =
 
 /**
  * True for a heartbeat as Go defines it: an AppendEntries with no previous entry, entries or commit
- * index. Only heartbeats may bypass the main lane.
+ * index. Only heartbeats may bypass the main loop.
  */
 export function isHeartbeat(request: RPCRequest): request is AppendEntriesRequest {
   return (

@@ -156,7 +156,7 @@ const specs = {
   'raft.net.rpcDecode': byType(timer('time to decode a request')),
   'raft.net.rpcEnqueue': byType(timer('time to queue a request for the node')),
   'raft.net.rpcRespond': byType(timer('time for the node to respond to a request')),
-  'raft.thread.main.saturation': sample('1', 'fraction of time the main lane was busy'),
+  'raft.thread.main.saturation': sample('1', 'fraction of time the main loop was busy'),
   'raft.thread.fsm.saturation': sample('1', 'fraction of time the FSM was busy'),
   'raft.boltdb.getLog': timer('time to read one entry from disk'),
   'raft.boltdb.storeLogs': timer('time to write a batch of entries to disk'),

@@ -1,5 +1,5 @@
 import { invalidArgument } from '../../internal/checks.ts';
-import type { HeldReader } from '../../internal/releasable-reader.ts';
+import type { ReleasableReader } from '../../internal/releasable-reader.ts';
 import type { FSM } from './fsm.ts';
 import type { Log } from './log.ts';
 import type { SnapshotMeta, SnapshotSink } from './snapshot.ts';
@@ -15,7 +15,7 @@ export interface ReplayConfig {
 /** The input and output of one snapshot build. */
 export interface SnapshotBuild {
   /** The snapshot to start from, or `null` if `entries` start at index 1. */
-  readonly base: { readonly meta: SnapshotMeta; readonly reader: HeldReader } | null;
+  readonly base: { readonly meta: SnapshotMeta; readonly reader: ReleasableReader } | null;
   /** All entries after `base`, up to the index of the new snapshot, in bounded batches. */
   readonly entries: AsyncIterable<readonly Log[]>;
   readonly config: ReplayConfig;

@@ -36,7 +36,7 @@ export class LeadershipNotifier {
     overrideNotify(this.leaderCh, isLeader);
     this.#stopMetrics();
     if (isLeader) this.#logStoreMetrics = emitLogStoreMetrics(this.#context);
-    const { notifyCh } = this.#context.parts.config;
+    const { notifyCh } = this.#context.dependencies.config;
     if (notifyCh === undefined) return;
     if (this.#backlog.length >= MAX_BACKLOG) {
       this.#backlog.shift();

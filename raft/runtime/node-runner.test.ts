@@ -133,7 +133,7 @@ describe('shutdown', () => {
     ['a write to a store', 'onWrite'],
     ['the FSM', 'onApply'],
     ['a snapshot', 'onPersist'],
-    ['the main lane', 'observe'],
+    ['the main loop', 'observe'],
   ])('closes the transport, settles futures and reports that %s hangs', async (what, hook) => {
     const store = new ExtendedHookedStore();
     const fsm = new ListFSM();

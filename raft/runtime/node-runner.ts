@@ -26,7 +26,7 @@ import type { Watchdog } from './log/watchdog.ts';
 import { EffectRunner, LazyNow } from './main-loop/effect-runner.ts';
 import { Inbound } from './main-loop/inbound.ts';
 import { LinearizableReader } from './main-loop/linearizable-reader.ts';
-import { MainLane } from './main-loop/main-loop.ts';
+import { MainLoop } from './main-loop/main-loop.ts';
 import { NodeTimers } from './main-loop/node-timers.ts';
 import { Requests } from './main-loop/requests.ts';
 import { PeerFailures } from './metrics/peer-failures.ts';
@@ -35,7 +35,7 @@ import { Observers } from './observers.ts';
 import { Outbound } from './replication/outbound.ts';
 import { PeerSenders } from './replication/peer-sender.ts';
 import type { NodeContext } from './shared/context.ts';
-import type { Parts } from './shared/node-dependencies.ts';
+import type { NodeDependencies } from './shared/node-dependencies.ts';
 import { InFlightEntries, PendingReplies } from './shared/pending-replies.ts';
 import { type Published, toPublished, withStepDown } from './shared/published.ts';
 import { assertNotInUse, awaitShutdownTasks, markInUseUntil } from './shutdown.ts';
@@ -51,13 +51,13 @@ import { type LoadedNode, loadNode } from './startup/load-node.ts';
 const SHUTDOWN_TIMEOUT_MS = 10_000;
 
 /**
- * Starts, runs and stops one node. Its work is split into lanes: serial tasks that, like Go's
+ * Starts, runs and stops one node. Its work is split into loops: serial tasks that, like Go's
  * goroutines, do not block each other. Go: `run`.
  */
 export class NodeRunner implements NodeContext {
-  readonly parts: Parts;
+  readonly dependencies: NodeDependencies;
   /** The dependencies as the user passed them, without wrappers. */
-  readonly #userParts: Parts;
+  readonly #userParts: NodeDependencies;
   readonly #runInNodeContext = captureAsyncContext();
   readonly clock: Clock;
   readonly node: NodeState;
@@ -74,7 +74,7 @@ export class NodeRunner implements NodeContext {
   readonly fullSnapshots: FullSnapshots | null;
   readonly requests: Requests;
   readonly reader: LinearizableReader;
-  readonly #main: MainLane;
+  readonly #main: MainLoop;
   readonly restores: UserRestores;
   readonly #writer: StoreWriter;
   readonly #peers: PeerSenders;
@@ -101,11 +101,15 @@ export class NodeRunner implements NodeContext {
    */
   readonly ended = this.#ended.promise;
 
-  private constructor(userParts: Parts, started: LoadedNode, owner: () => RaftNode | null) {
+  private constructor(
+    userParts: NodeDependencies,
+    started: LoadedNode,
+    owner: () => RaftNode | null,
+  ) {
     const { node, telemetry, durable } = started;
     this.durable = durable;
     this.#userParts = userParts;
-    this.parts = { ...userParts, logs: new CheckedLogs(userParts.logs) };
+    this.dependencies = { ...userParts, logs: new CheckedLogs(userParts.logs) };
     this.clock = clockOf(userParts.config);
     this.node = node;
     this.telemetry = telemetry;
@@ -119,7 +123,7 @@ export class NodeRunner implements NodeContext {
     this.#timers = new NodeTimers(this);
     this.#writer = new StoreWriter(this);
     this.watchdog = this.#writer.watchdog;
-    this.entries = new Entries(this.parts.logs, this.watchdog, userParts.limits);
+    this.entries = new Entries(this.dependencies.logs, this.watchdog, userParts.limits);
     this.fsm = new FsmLoop(this, () => this.#main.wake(), started.snapshot);
     this.#receiver = new SnapshotReceiver(this, this.fsm, this.#writer);
     this.restores = new UserRestores(this, this.#receiver, this.fsm, () => this.snapshots.take());
@@ -145,7 +149,7 @@ export class NodeRunner implements NodeContext {
       leadershipChanged: (isLeader) => this.#leadershipNotifier.notify(isLeader),
       shutdownSelf: () => this.#stopWhenApplied(),
     });
-    this.#main = new MainLane(this, this.#effectRunner, this.#timers, () => this.#hasCapacity());
+    this.#main = new MainLoop(this, this.#effectRunner, this.#timers, () => this.#hasCapacity());
     this.requests = new Requests(this, this.#main, this.restores);
     this.reader = new LinearizableReader(this, this.fsm);
     this.#inbound = new Inbound(this, this.#receiver, this.#main, this.#writer);
@@ -162,8 +166,11 @@ export class NodeRunner implements NodeContext {
     return this.#isStopped;
   }
 
-  /** Reads the stores, builds the node and starts its lanes. Go: `NewRaft`. */
-  static async start(userParts: Parts, owner: () => RaftNode | null): Promise<NodeRunner> {
+  /** Reads the stores, builds the node and starts its loops. Go: `NewRaft`. */
+  static async start(
+    userParts: NodeDependencies,
+    owner: () => RaftNode | null,
+  ): Promise<NodeRunner> {
     assertNotInUse(userParts);
     const started = await loadNode(userParts).catch(async (error: unknown) => {
       await userParts.logs?.diskReport?.recordFailure(
@@ -172,7 +179,7 @@ export class NodeRunner implements NodeContext {
       throw error;
     });
     const runner = new NodeRunner(userParts, started, owner);
-    runner.#startLanes();
+    runner.#startLoops();
     if (userParts.config.restoreCommittedLogs === true) await runner.#awaitReplay();
     return runner;
   }
@@ -202,7 +209,7 @@ export class NodeRunner implements NodeContext {
     return this.#fatal;
   }
 
-  /** Adds an input to the main lane. */
+  /** Adds an input to the main loop. */
   readonly post = (input: MainInput): void => {
     if (!this.#isStopped) this.#main.post(input);
   };
@@ -221,11 +228,11 @@ export class NodeRunner implements NodeContext {
       this.#failure = failureOf(error, this.clock);
     });
     this.#shutdownInBackground();
-    this.#runGuarded(() => this.node.log.error({ error }, 'node failed, shutting down'));
+    this.#runGuarded(() => this.node.logger.error({ error }, 'node failed, shutting down'));
   };
 
   /**
-   * Stops all lanes and closes the transport; the stores stay open. Rejects if a store write is
+   * Stops all loops and closes the transport; the stores stay open. Rejects if a store write is
    * still in progress at the timeout. The store must not be reopened until that write finishes, or
    * it could overwrite newer data (rule 19).
    */
@@ -238,7 +245,7 @@ export class NodeRunner implements NodeContext {
   }
 
   /**
-   * Handles a peer-lane input synchronously, even while the main lane waits for the disk. This is
+   * Handles a peer-loop input synchronously, even while the main loop waits for the disk. This is
    * safe because such inputs never change the term, vote or log, which is asserted here.
    */
   readonly stepPeer = (input: PeerInput): void => {
@@ -264,7 +271,7 @@ export class NodeRunner implements NodeContext {
     if (input.kind === 'appended') this.#main.wake();
   };
 
-  #startLanes(): void {
+  #startLoops(): void {
     this.post({ kind: 'start' });
     // Requests may already be waiting in the transport. Leave them until the next turn of the event
     // loop, so that an observer registered right after `await newRaft()` misses nothing.
@@ -295,7 +302,7 @@ export class NodeRunner implements NodeContext {
 
   #listen(): void {
     if (this.#isStopped) return;
-    const { trans } = this.parts;
+    const { trans } = this.dependencies;
     const fail = (error: unknown): void => this.fail(asError(error));
     try {
       trans.setHeartbeatHandler((rpc) => void this.#inbound.handle(rpc));
@@ -308,7 +315,7 @@ export class NodeRunner implements NodeContext {
   /** False while a leader has too many entries in flight. Non-leaders reject instead of queuing. */
   #hasCapacity(): boolean {
     if (this.node.leadership === null) return true;
-    const { inFlightEntries, inFlightBytes } = this.parts.limits;
+    const { inFlightEntries, inFlightBytes } = this.dependencies.limits;
     if (this.inFlight.size >= inFlightEntries) return false;
     if (this.inFlight.bytes >= inFlightBytes) return false;
     return this.#writer.pendingBytes < inFlightBytes;
@@ -343,7 +350,7 @@ export class NodeRunner implements NodeContext {
     return raft === null ? undefined : this.observers.notify({ raft, data });
   }
 
-  /** Announces a step-down immediately, since the main lane may stay blocked for a long time. */
+  /** Announces a step-down immediately, since the main loop may stay blocked for a long time. */
   #notifyStepDown(): void {
     if (this.node.leadership?.isResigning === false) return;
     if (this.#published.role === RaftState.Leader) {
@@ -358,7 +365,7 @@ export class NodeRunner implements NodeContext {
   #shutdownInBackground(): void {
     this.shutdown().catch((error: unknown) => {
       this.#runGuarded(() =>
-        this.node.log.error({ error: asError(error) }, 'failed to shut down cleanly'),
+        this.node.logger.error({ error: asError(error) }, 'failed to shut down cleanly'),
       );
     });
   }
@@ -406,7 +413,7 @@ export class NodeRunner implements NodeContext {
     this.#peers.close();
     const tasks = new Map<string, Promise<unknown>>([
       ['a write to a store', markInUseUntil(this.#writer.idle(), 'a write', [logs, stable])],
-      ['the main lane', this.#main.stop(reason)],
+      ['the main loop', this.#main.stop(reason)],
       ['the FSM', markInUseUntil(this.#stopFSM(reason), 'the state machine', [fsm])],
       ['a snapshot', this.snapshots.stop()],
     ]);

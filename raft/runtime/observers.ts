@@ -48,7 +48,7 @@ export class Observers {
     return waiting.length === 0 ? undefined : Promise.all(waiting).then(() => undefined);
   }
 
-  /** Detects duplicates: a step-down is announced early, and then again by the main lane. */
+  /** Detects duplicates: a step-down is announced early, and then again by the main loop. */
   #isDuplicate(data: ObservationData): boolean {
     if (data.kind !== 'RaftState' && data.kind !== 'LeaderObservation') return false;
     const last = this.#last.get(data.kind);

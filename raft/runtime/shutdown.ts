@@ -1,7 +1,7 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { resolvesWithin } from '../../internal/time/wait.ts';
-import type { Parts } from './shared/node-dependencies.ts';
+import type { NodeDependencies } from './shared/node-dependencies.ts';
 
 /** Stores and state machines that a stopped node still uses. */
 const busy = new WeakMap<object, string>();
@@ -24,7 +24,7 @@ export function markInUseUntil(
 }
 
 /** Throws if a previous node is still using the stores or the state machine. */
-export function assertNotInUse({ fsm, logs, stable }: Parts): void {
+export function assertNotInUse({ fsm, logs, stable }: NodeDependencies): void {
   const what = [logs, stable, fsm].map((part) => busy.get(part)).find((text) => text !== undefined);
   if (what === undefined) return;
   const text =

@@ -10,7 +10,7 @@ import type { NodeContext } from './shared/context.ts';
 
 /** See `Raft.status`. */
 export function statusOf(runner: NodeRunner): NodeStatus {
-  const { node, published, fsm, clock, peerFailures, parts, failure } = runner;
+  const { node, published, fsm, clock, peerFailures, dependencies, failure } = runner;
   const { delays } = runner.telemetry;
   const nowMs = clock.monotonicMs();
   const leadership = published.role === RaftState.Leader ? node.leadership : null;
@@ -42,12 +42,12 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     applyLagMs: delays.applyLagMs(),
     commitLatencyMs: leadership === null ? null : delays.commitMs.value,
     eventLoopDelayMs: delays.eventLoopDelayMs(),
-    diskFreeBytes: parts.logs.diskReport?.freeBytes() ?? null,
-    certificateExpiryMs: parts.trans.certificateExpiry?.getTime() ?? null,
+    diskFreeBytes: dependencies.logs.diskReport?.freeBytes() ?? null,
+    certificateExpiryMs: dependencies.trans.certificateExpiry?.getTime() ?? null,
     snapshotFailure: runner.snapshots.failure,
     snapshotWorkerFailure: runner.snapshots.workerFailure,
     failure: failure && { ...failure },
-    restarts: parts.logs.diskReport?.restarts() ?? 0,
+    restarts: dependencies.logs.diskReport?.restarts() ?? 0,
     rejectedPeers: node.rejectedPeers.recent(nowMs),
   };
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../internal/assert.ts';
 import { concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
 import { Channel } from '../../internal/channel.ts';
-import { closeStream, HeldReader } from '../../internal/releasable-reader.ts';
+import { closeStream, ReleasableReader } from '../../internal/releasable-reader.ts';
 import { isError } from '../../internal/type-guards.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
 import { encodePeers } from '../../raft/configuration-codec.ts';
@@ -60,7 +60,7 @@ async function newestIndex(store: SnapshotStore): Promise<number> {
 }
 
 async function readAll(store: SnapshotStore, id: string): Promise<Uint8Array> {
-  const reader = new HeldReader((await store.open(id)).reader);
+  const reader = new ReleasableReader((await store.open(id)).reader);
   return allBytes(reader).finally(() => reader.release());
 }
 
@@ -81,7 +81,7 @@ const listChecks: Checks<SnapshotStore> = {
     const listed = await store.list();
     assertSame('snapshots listed', listed.length, 1);
     const { meta, reader } = await store.open(sink.id());
-    await new HeldReader(reader).release();
+    await new ReleasableReader(reader).release();
     for (const { version, id, index, term, configurationIndex, size, peers } of [meta, ...listed]) {
       assertSame('version', version, 1);
       assertSame('id', id, sink.id());
@@ -238,13 +238,13 @@ const openChecks: Checks<SnapshotStore> = {
   ) {
     const id = await writeSnapshot(store, 'shared');
     const closed = await store.open(id);
-    const other = new HeldReader((await store.open(id)).reader);
+    const other = new ReleasableReader((await store.open(id)).reader);
     try {
       await closeStream(closed.reader);
       await closeStream(closed.reader);
       assertSame('content', utf8ToString(await allBytes(other)), 'shared');
     } finally {
-      await Promise.all([new HeldReader(closed.reader).release(), other.release()]);
+      await Promise.all([new ReleasableReader(closed.reader).release(), other.release()]);
     }
   },
 

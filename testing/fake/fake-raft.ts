@@ -526,7 +526,7 @@ export class FakeRaft implements RaftNode {
     if (future.isSettled) return;
     const replace = async (): Promise<void> => {
       if (this.#role.state === RaftState.Shutdown) return;
-      await restoreFsm({ fsm: this.#fsm, log: silentLogger }, checked);
+      await restoreFsm({ fsm: this.#fsm, logger: silentLogger }, checked);
       // The snapshot takes one index, and a no-op entry follows it.
       const index = Math.max(this.#log.lastIndex, checked.meta.index) + 1;
       this.#log.lastIndex = index;

@@ -5,7 +5,7 @@ import {
   type SnapshotMeta,
 } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
   assertBoolean,
   assertBytes,
@@ -63,13 +63,13 @@ export const END_STREAM = adminRequest(53, 'end stream', assertNonEmptyString, r
 
 class Download implements Stream {
   readonly meta: OpenedBackup;
-  readonly #snapshot: HeldReader;
+  readonly #snapshot: ReleasableReader;
   readonly #chunks: AsyncIterator<Uint8Array, void>;
   #offset = 0;
 
   constructor({ meta: { version, id, index, term, size }, reader }: OpenSnapshot) {
     this.meta = { version, id, index, term, size };
-    this.#snapshot = new HeldReader(reader);
+    this.#snapshot = new ReleasableReader(reader);
     this.#chunks = rechunk(this.#snapshot);
   }
 

@@ -7,7 +7,7 @@ import {
 } from '../../../index.ts';
 import { invalidArgument, invalidConfig } from '../../../internal/checks.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
   assertBoolean,
   assertBytes,
@@ -147,7 +147,7 @@ async function restore(
   }
   const raft = requireNode(target);
   const { meta, reader } = await upload.sink.read();
-  const state = new HeldReader(reader);
+  const state = new ReleasableReader(reader);
   const fields = { caller: caller.name, index, bytes: size };
   target.logger.warn(fields, 'restoring a backup: writes are paused');
   const error = await raft

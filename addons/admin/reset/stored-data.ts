@@ -12,7 +12,7 @@ import {
   type SnapshotStore,
   type StableStore,
 } from '../../../index.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
   asError,
   hasCode,
@@ -102,7 +102,7 @@ export async function readStoreData(
   const data: StoredData = {
     snapshot,
     async *open({ id }) {
-      const reader = new HeldReader((await snapshots.open(id)).reader);
+      const reader = new ReleasableReader((await snapshots.open(id)).reader);
       try {
         yield* reader;
       } finally {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { OpenSnapshot } from '../../../index.ts';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts';
 import {
   asError,
@@ -97,7 +97,7 @@ export async function backUp(
   const newest = await findNewestStored(places);
   const { meta, reader } = await openNewestValid(directory, places);
   const takenMs = parseSnapshotName(meta.id)?.wallMs;
-  const state = new HeldReader(reader);
+  const state = new ReleasableReader(reader);
   const isOlder = compareSnapshots(meta, newest) < 0;
   const lost = `the newest snapshot, up to entry ${humanizeCount(newest.index)}, is corrupt or missing`;
   if (isOlder && !allowsOlder) {

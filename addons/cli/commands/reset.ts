@@ -1,6 +1,6 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { humanizeBytes, printable, QUORATE } from '../../../internal/text.ts';
 import { asError, DATABASES_RECORD, hasCode, readCheckpoint } from '../../../raft/internal.ts';
 import type { SendAdminRequest } from '../../admin/reset/allow-reset.ts';
@@ -63,7 +63,7 @@ async function describeMove(path: string): Promise<string[]> {
 /** Returns the durable state machines listed in the newest checkpoint. */
 async function durableMachines(data: StoredData): Promise<string[]> {
   if (data.snapshot === null) return [];
-  const reader = new HeldReader(data.open(data.snapshot));
+  const reader = new ReleasableReader(data.open(data.snapshot));
   const checkpoint = await readCheckpoint(reader).catch(() => null);
   await reader.release();
   return [...(checkpoint?.positions?.keys() ?? [])].map((name) => name || 'the main one');

@@ -16,7 +16,7 @@ it('fires a timer without scanning all other timers', () => {
     };
     Object.defineProperty(timers.start(atMs, i), 'atMs', { get });
   }
-  const fired = Array.from({ length: COUNT }, () => timers.takeDue(1)?.rule);
+  const fired = Array.from({ length: COUNT }, () => timers.takeDue(1)?.handler);
   expect(fired.slice(COUNT / 2 - 2, COUNT / 2 + 2)).toEqual([COUNT - 4, COUNT - 2, 1, 3]);
   expect(reads).toBeLessThan(20 * COUNT);
 });

@@ -21,15 +21,15 @@ import { onIndirectPing, onPing, onStreamPing } from './probing/ping.ts';
 import { onAck, onNack, probeNext } from './probing/probe.ts';
 import { respondToQuery } from './queries/respond.ts';
 
-type Rule<K extends GossipInput['kind']> = (
+type Handler<K extends GossipInput['kind']> = (
   node: GossipNode,
   input: InputOf<K>,
   now: Now,
   out: Effects,
 ) => void;
 
-/** The rule for each input. */
-const rules: { readonly [K in GossipInput['kind']]: Rule<K> } = {
+/** The handler for each input. */
+const handlers: { readonly [K in GossipInput['kind']]: Handler<K> } = {
   start: onStart,
   timer: onTimer,
   packet: onPacket,
@@ -63,8 +63,8 @@ export function step<K extends GossipInput['kind']>(
   now: Now,
   out: Effects,
 ): void {
-  const rule: Rule<K> = rules[input.kind];
-  rule(node, input, now, out);
+  const handler: Handler<K> = handlers[input.kind];
+  handler(node, input, now, out);
 }
 
 /** When the next `timer` input is due. */
@@ -88,7 +88,7 @@ function onTimer(node: GossipNode, _: InputOf<'timer'>, now: Now, out: Effects):
   const isLate = now.ms - timers.nextMs > config.probeTimeout / 2;
   if (isLate) timers.postponeTimeouts(now.ms + config.probeTimeout);
   for (let due = timers.takeDue(now.ms); due !== null; due = timers.takeDue(now.ms)) {
-    due.rule(node, now, out);
+    due.handler(node, now, out);
   }
 }
 

@@ -256,7 +256,7 @@ export function readReplicaOptions(given: unknown): AnyOptions {
 const DISKLESS_WORKER_CONFIG = { snapshotInterval: 10_000, trailingLogs: 0 };
 
 /** True if the options describe a diskless worker: no storage, and `voter: false`. */
-export function describesDisklessWorker({ data, store, voter }: AnyOptions): boolean {
+export function isDisklessWorkerOptions({ data, store, voter }: AnyOptions): boolean {
   return data === undefined && store === undefined && voter === false;
 }
 

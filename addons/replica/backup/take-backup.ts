@@ -1,6 +1,6 @@
 import { ErrNothingNewToSnapshot, type Raft } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { clockOf, hasCode, openState } from '../../../raft/internal.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { RunnerParts } from '../runner-parts.ts';
@@ -49,7 +49,7 @@ export async function takeBackup(options: BackupOptions): Promise<AsyncIterable<
       if (hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) return afterSync(open);
       throw error;
     });
-    const state = new HeldReader(reader);
+    const state = new ReleasableReader(reader);
     try {
       yield* writeArchive({ meta, cluster, time, state });
     } finally {

@@ -7,7 +7,7 @@ import {
 import { utf8ToString } from '../../../internal/bytes.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { asError } from '../../../raft/internal.ts';
 
@@ -77,7 +77,7 @@ export class SnapshotRequests {
         { error },
         "failed to load an external snapshot, using the leader's instead",
       );
-      if (!isError(found)) void new HeldReader(found.reader).release();
+      if (!isError(found)) void new ReleasableReader(found.reader).release();
       return rpc;
     }
     const { meta, reader } = found;

@@ -9,7 +9,7 @@ import {
 } from '../../../index.ts';
 import { unknownVersion } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { ClosingReader, HeldReader } from '../../../internal/releasable-reader.ts';
+import { ClosingReader, ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { asError, openState } from '../../../raft/internal.ts';
 import { msgpackCodec } from '../../../snapshot/internal.ts';
@@ -63,13 +63,13 @@ export async function snapshotUpTo(
 
 /** Encodes a snapshot and its metadata as one stream. */
 export function encodeSnapshot({ meta, reader }: OpenSnapshot): ClosableReader {
-  const state = new HeldReader(reader);
+  const state = new ReleasableReader(reader);
   return new ClosingReader(withHeader(meta, state), () => state.release());
 }
 
 async function* withHeader(
   meta: OpenSnapshot['meta'],
-  state: HeldReader,
+  state: ReleasableReader,
 ): AsyncGenerator<Uint8Array, void> {
   const { index, term, configurationIndex, size, clusterID = '' } = meta;
   const configuration = encodeConfiguration(meta.configuration);
@@ -109,7 +109,7 @@ export async function decodeSnapshot(stream: SnapshotStream): Promise<OpenSnapsh
     const meta = decodeHeader(await read(length));
     return { meta, reader };
   } catch (error) {
-    void new HeldReader(reader).release();
+    void new ReleasableReader(reader).release();
     throw error;
   }
 }

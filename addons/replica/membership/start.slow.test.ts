@@ -29,7 +29,7 @@ async function startCluster(ids: string, versionOf?: (id: string) => number) {
 
 /** Lists each configuration in a replica's log, with voters in uppercase. */
 async function configurationsOf({ node }: Member): Promise<string[]> {
-  const { logs } = node?.raft?.access.parts ?? expect.unreachable();
+  const { logs } = node?.raft?.access.dependencies ?? expect.unreachable();
   const found: string[] = [];
   for (let index = 1; index <= (await logs.lastIndex()); index += 1) {
     const { type, data } = await logs.getLog(index);

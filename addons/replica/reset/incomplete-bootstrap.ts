@@ -1,5 +1,5 @@
 import { LogType } from '../../../index.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { NEEDED_SNAPSHOT, readCheckpoint } from '../../../raft/internal.ts';
 import type { StoredData } from '../../admin/reset/stored-data.ts';
 import { decodeEntry, isReplicaEntry } from '../commands/entry.ts';
@@ -8,7 +8,7 @@ import { CLUSTER_NAME } from '../peers/cluster-name.ts';
 
 /** Reads a snapshot's `isOpen` flag; `null` if it is corrupt or not a replica snapshot. */
 async function readIsOpen(bytes: AsyncIterable<Uint8Array>): Promise<boolean | null> {
-  const reader = new HeldReader(bytes);
+  const reader = new ReleasableReader(bytes);
   const header = readCheckpoint(reader).then(({ rest }) => new SnapshotReader(rest).header());
   return header
     .then(

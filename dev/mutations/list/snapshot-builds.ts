@@ -6,8 +6,8 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     name: 'build-reads-raw-store',
     title: 'a build reads the log store, which can lag behind the applied index',
     file: 'raft/runtime/snapshot/snapshot-build.ts',
-    find: 'await entries.read(last.index + 1, batchEnd, parts.limits.fsmBatchBytes)',
-    replace: '[await parts.logs.getLog(last.index + 1)]',
+    find: 'await entries.read(last.index + 1, batchEnd, dependencies.limits.fsmBatchBytes)',
+    replace: '[await dependencies.logs.getLog(last.index + 1)]',
     search: 'raft',
     test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
@@ -60,8 +60,8 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     name: 'fallback-with-stale-index',
     title: 'a fallback stores the current state under the index of the failed build',
     file: 'raft/runtime/snapshot/snapshot-loop.ts',
-    find: 'log.warn({ error: asError(thrown) }, BUILD_FAILED);',
-    replace: `log.warn({ error: asError(thrown) }, BUILD_FAILED);
+    find: 'logger.warn({ error: asError(thrown) }, BUILD_FAILED);',
+    replace: `logger.warn({ error: asError(thrown) }, BUILD_FAILED);
       const { snapshot } = await this.#fsm.takeSnapshot();
       return this.#store(captured, signal, (sink) => persistInto(sink, snapshot));`,
     search: 'raft',

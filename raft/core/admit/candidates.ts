@@ -45,11 +45,14 @@ function isEligible(
     isUnknownCandidate(node, request, !inConfiguration(node.configurations.latest, id))
   ) {
     node.rejectedPeers.record(candidate, 'not-a-member', now.ms);
-    node.log.warn({ from: address }, 'rejecting vote request since node is not in configuration');
+    node.logger.warn(
+      { from: address },
+      'rejecting vote request since node is not in configuration',
+    );
     return false;
   }
   if (hasAnotherLeader(node, candidate) && !request.leadershipTransfer) {
-    node.log.warn(
+    node.logger.warn(
       { from: address, leader: node.leaderAddress, 'leader-id': node.leaderID },
       'rejecting vote request since we have a leader',
     );
@@ -84,6 +87,6 @@ export function admitCandidate(
   if (request.term < node.currentTerm || id === '') return true;
   if (!isUnknownCandidate(node, request, !hasVote(node.configurations.latest, id))) return true;
   adoptCandidateTerm(node, request, now, out);
-  node.log.warn({ from: address }, 'rejecting vote request since node is not a voter');
+  node.logger.warn({ from: address }, 'rejecting vote request since node is not a voter');
   return false;
 }

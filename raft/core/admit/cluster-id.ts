@@ -72,6 +72,6 @@ export function commitClusterID(node: NodeState, out: Effects): void {
 export function adoptClusterID(node: NodeState, clusterID: ClusterID, out: Effects): void {
   if (node.clusterID === clusterID) return;
   setClusterID(node, clusterID);
-  node.log.info({ 'cluster-id': clusterID }, 'server belongs to cluster');
+  node.logger.info({ 'cluster-id': clusterID }, 'server belongs to cluster');
   out.push({ kind: 'persistClusterID', clusterID });
 }

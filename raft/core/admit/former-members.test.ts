@@ -4,7 +4,7 @@ import {
   add,
   establishedLeader,
   respondToProbe,
-  runMainLane,
+  runMainLoop,
 } from '../../../dev/fixtures/new-server.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { LogType } from '../../ports/log.ts';
@@ -73,7 +73,7 @@ describe('re-adding a server with a former member’s ID', () => {
     node.formerMembers.add({ ...d, held: 1 });
     const out = respondToProbe(node, add(node, 'd'), { lastLog: 50, term: 2 });
     expect(kindsOf(out)).toEqual(['post']);
-    expect(singleEffect(runMainLane(node, out), 'fail').error.message).toContain(
+    expect(singleEffect(runMainLoop(node, out), 'fail').error.message).toContain(
       'does not belong to this cluster',
     );
   });

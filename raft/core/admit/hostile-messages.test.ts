@@ -10,7 +10,7 @@ import {
   peerOf,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
@@ -178,7 +178,7 @@ describe('implausibly high terms', () => {
       round: sendHeartbeat.round,
     } as const;
     expect(
-      kindsOf(stepPeerLane(node, { ...response, sentAtMs: 0, receivedAtMs: 0, outcome })),
+      kindsOf(stepPeerLoop(node, { ...response, sentAtMs: 0, receivedAtMs: 0, outcome })),
     ).toEqual(['observe']);
   });
 

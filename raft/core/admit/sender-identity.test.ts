@@ -13,7 +13,7 @@ import {
   peerOf,
   recordingLogger,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   voteRequestFrom,
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -111,17 +111,17 @@ describe('a reply from the wrong server', () => {
     step(node, { kind: 'verify', requestID: 5 });
     const sent = { peer, epoch: peer.epoch, round: 99, sentAtMs: 400, receivedAtMs: 400 };
     const reply = new AppendEntriesResponse({ rpcHeader, term: 99, success: true, lastLog: 2 });
-    const heartbeatEffects = stepPeerLane(node, {
+    const heartbeatEffects = stepPeerLoop(node, {
       kind: 'heartbeatReply',
       ...sent,
       outcome: { reply },
     });
     const entries = { ...sent, prevIndex: 1, count: 1, commitIndex: 0 };
-    const appended = stepPeerLane(node, { kind: 'appendReply', ...entries, outcome: { reply } });
+    const appended = stepPeerLoop(node, { kind: 'appendReply', ...entries, outcome: { reply } });
     peer.state = 'snapshot';
     const installed = new InstallSnapshotResponse({ rpcHeader, term: 99, success: true });
     const snapshot = { ...sent, epoch: peer.epoch, index: 2, outcome: { reply: installed } };
-    const restored = stepPeerLane(node, { kind: 'snapshotReply', ...snapshot });
+    const restored = stepPeerLoop(node, { kind: 'snapshotReply', ...snapshot });
     expect(
       [heartbeatEffects, appended, restored].flatMap((out) => effectsOfKind(out, 'post')),
     ).toEqual([]);
@@ -151,7 +151,7 @@ describe('a reply from the wrong server', () => {
     const { node } = newLeader({ logger: log });
     const sent = { peer: peerOf(node, 'b'), round: 99, sentAtMs: 0, receivedAtMs: 0 };
     const reply = new AppendEntriesResponse({ rpcHeader: headerOf(id), term: 2, success: true });
-    stepPeerLane(node, { kind: 'heartbeatReply', ...sent, outcome: { reply } });
+    stepPeerLoop(node, { kind: 'heartbeatReply', ...sent, outcome: { reply } });
     expect(lines.some((line) => line.startsWith('error: ') && line.includes(remedy))).toBe(true);
   });
 

@@ -5,7 +5,7 @@ import {
   kindsOf,
   peerOf,
   singleEffect,
-  stepPeerLane,
+  stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import {
   add,
@@ -14,7 +14,7 @@ import {
   establishedLeader,
   REQUEST_ID,
   respondToProbe,
-  runMainLane,
+  runMainLoop,
 } from '../../../dev/fixtures/new-server.ts';
 import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
 import type { NodeState } from '../node-state.ts';
@@ -36,7 +36,7 @@ describe('adding a voter with existing data', () => {
     const refused = respondToProbe(node, add(node, 'd'), { lastLog: 1, term: 2, ...replyFields });
     const text =
       /^d at d:1 did not become a voter: expected an empty server, found entries up to 1/;
-    expect(runMainLane(node, refused).list.at(-1)).toEqual(failure(text));
+    expect(runMainLoop(node, refused).list.at(-1)).toEqual(failure(text));
   });
 
   it('accepts a removed member only if it still has the entries it acknowledged', () => {
@@ -65,7 +65,7 @@ describe('adding a non-voter', () => {
     const node = establishedLeader();
     const asked = add(node, 'd', nonvoter);
     expect(isMember(node)).toBe(false);
-    runMainLane(node, respondToProbe(node, asked));
+    runMainLoop(node, respondToProbe(node, asked));
     expect([isMember(node), hasVote(node.configurations.latest, 'd')]).toEqual([true, false]);
     expect(peerOf(node, 'd').joining).toBeNull();
   });
@@ -74,7 +74,7 @@ describe('adding a non-voter', () => {
     const node = establishedLeader();
     const refused = respondToProbe(node, add(node, 'd', nonvoter), { lastLog: 1, term: 2 });
     const text = /^d at d:1 did not become a nonvoter: expected an empty server, .*unchecked: true/;
-    expect(runMainLane(node, refused).list.at(-1)).toEqual(failure(text));
+    expect(runMainLoop(node, refused).list.at(-1)).toEqual(failure(text));
     expect(isMember(node)).toBe(false);
     change(node, 'd', { ...nonvoter, unchecked: true });
     expect(isMember(node)).toBe(true);
@@ -85,14 +85,14 @@ describe('adding a non-voter', () => {
     const { peer, round } = add(node, 'd', nonvoter);
     const outcome = { error: new Error('ECONNREFUSED') };
     const known = { peer, round, sentAtMs: 0, receivedAtMs: 0, outcome };
-    runMainLane(node, stepPeerLane(node, { kind: 'heartbeatReply', ...known }));
+    runMainLoop(node, stepPeerLoop(node, { kind: 'heartbeatReply', ...known }));
     expect(isMember(node)).toBe(true);
   });
 
   it('adds the server even if it does not reply within an election timeout', () => {
     const node = establishedLeader();
     const { peer } = add(node, 'd', nonvoter);
-    runMainLane(node, stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'catchUp' }));
+    runMainLoop(node, stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'catchUp' }));
     expect(isMember(node)).toBe(true);
     expect(peerOf(node, 'd')).not.toBe(peer);
   });

@@ -35,7 +35,7 @@ export function malformedEntriesError(
         throw new RaftError('ERR_UNKNOWN_LOG_TYPE', `unknown type ${entry.type}`);
     } catch (thrown) {
       const error = asError(thrown);
-      node.log.warn({ index, error }, 'failed to append entry');
+      node.logger.warn({ index, error }, 'failed to append entry');
       return error;
     }
   }

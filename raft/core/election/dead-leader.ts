@@ -3,7 +3,7 @@ import { RaftState } from '../../state.ts';
 import { isSameServer } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { reasonNotToCampaign, timeSinceContactMs } from '../follower.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { setLeader } from '../role.ts';
@@ -33,7 +33,7 @@ const STAGGER_MS = 50;
 const FALSE_ALARM_TIMEOUTS = 10;
 
 /** Starts the silence timer if the peer whose connections all closed is the leader. */
-export const onDisconnected: Rule<'disconnected'> = (node, { peer }, _now, out) => {
+export const onDisconnected: Handler<'disconnected'> = (node, { peer }, _now, out) => {
   const leader = { id: node.leaderID, address: node.leaderAddress };
   if (node.role !== RaftState.Follower || !node.config.preVote) return;
   // A timer may fire a little early.
@@ -59,14 +59,14 @@ function isSilent(node: NodeState, now: Now): boolean {
 }
 
 /** Declares the silent leader dead after it refuses a connection, at most once per term. */
-export const onLeaderRefuses: Rule<'leaderRefuses'> = (node, { term }, now, out) => {
+export const onLeaderRefuses: Handler<'leaderRefuses'> = (node, { term }, now, out) => {
   const { deadLeader: last, leaderID: id, leaderAddress } = node;
   if (id === '' || term !== node.currentTerm || !isSilent(node, now)) return;
   if (last?.term === term) return;
   const pauseMs = FALSE_ALARM_TIMEOUTS * node.config.heartbeatTimeoutMs;
   if (last?.isAlive && now.ms - last.detectedAtMs < pauseMs) return;
   node.deadLeader = { id, term, detectedAtMs: now.ms, isAlive: false, candidacy: null };
-  node.log.warn(
+  node.logger.warn(
     { 'last-leader-addr': leaderAddress, 'last-leader-id': id },
     'leader has closed its connections and refuses new ones, not waiting for heartbeat timeout',
   );
@@ -102,7 +102,7 @@ function preVoteAsFollower(node: NodeState, dead: DeadLeader, out: Effects): voi
  * Handles a pre-vote reply as a follower. A failed request counts as a rejection, even if the peer
  * lacks pre-vote support, because that peer still follows the dead leader.
  */
-export const onFollowerPreVote: Rule<'preVoteReply'> = (node, input, now, out) => {
+export const onFollowerPreVote: Handler<'preVoteReply'> = (node, input, now, out) => {
   const { candidacy, from } = input;
   const { reply } = verifyVoteReply(node, input, now);
   const { deadLeader: dead } = node;

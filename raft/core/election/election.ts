@@ -9,7 +9,7 @@ import type { PeerName } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
 import { verifyOutcome } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now, RPCOutcome, VoteResult } from '../input.ts';
 import { startLeadership } from '../leader.ts';
 import { describeNode, lastEntryOf, type NodeState } from '../node-state.ts';
@@ -46,11 +46,11 @@ export function campaign(
   const candidacy = becomeCandidate(node, fromTransfer, now, out);
   out.recordMetric('raft.state.candidate', 1);
   const nextTerm = node.currentTerm + 1;
-  node.log.info(
+  node.logger.info(
     { node: describeNode(node.self.address, node.role), term: nextTerm },
     'entering candidate state',
   );
-  node.log.debug({ needed: candidacy.tally.needed, term: nextTerm }, 'calculated votes needed');
+  node.logger.debug({ needed: candidacy.tally.needed, term: nextTerm }, 'calculated votes needed');
   resetElectionTimeout(node, candidacy, now, out);
   if (hasPreVotes || fromTransfer || !node.config.preVote) startElection(node, candidacy, now, out);
   else startPreVote(node, candidacy, now, out);
@@ -59,7 +59,7 @@ export function campaign(
 /** The election timed out: starts a new one, with new pre-votes. */
 export function onElectionTimeout(node: NodeState, now: Now, out: Effects): void {
   if (node.role !== RaftState.Candidate) return;
-  node.log.warn({}, 'Election timeout reached, restarting election');
+  node.logger.warn({}, 'Election timeout reached, restarting election');
   campaign(node, now, out);
 }
 
@@ -72,7 +72,7 @@ function startPreVote(node: NodeState, candidacy: Candidacy, now: Now, out: Effe
   const term = node.currentTerm + 1;
   const { id } = node.self;
   if (hasVote(node.configurations.latest, id)) {
-    node.log.debug({ term, id }, 'pre-voting for self');
+    node.logger.debug({ term, id }, 'pre-voting for self');
     countPreVote(node, candidacy, id, true, now, out);
   }
 }
@@ -100,7 +100,7 @@ export function sendPreVotes(node: NodeState, candidacy: Candidacy, out: Effects
   const request = preVoteRequest(node);
   const { term } = request;
   for (const to of otherVoters(node)) {
-    node.log.debug({ term, from: to.id, address: to.address }, 'asking for pre-vote');
+    node.logger.debug({ term, from: to.id, address: to.address }, 'asking for pre-vote');
     out.push({ kind: 'sendPreVote', candidacy, to, request });
   }
 }
@@ -127,7 +127,7 @@ export function verifyVoteReply<Reply extends WithRPCHeader>(
 }
 
 /** Handles a pre-vote reply. Replies to an earlier candidacy are dropped. */
-export const onPreVoteReply: Rule<'preVoteReply'> = (node, response, now, out) => {
+export const onPreVoteReply: Handler<'preVoteReply'> = (node, response, now, out) => {
   const { candidacy, from } = response;
   const { reply, error } = verifyVoteReply(node, response, now);
   if (!isPreVoting(node, candidacy)) return;
@@ -138,13 +138,16 @@ export const onPreVoteReply: Rule<'preVoteReply'> = (node, response, now, out) =
       ? 'target does not support pre-vote RPC, treating as granted'
       : 'failed to make requestVote RPC';
     const target = formatMember(node.configurations.latest, from);
-    node.log.error({ target, error, term }, message);
+    node.logger.error({ target, error, term }, message);
     countPreVote(node, candidacy, from, isUnsupported, now, out);
     return;
   }
-  node.log.debug({ from, term: reply.term, tally: candidacy.tally.granted }, 'pre-vote received');
+  node.logger.debug(
+    { from, term: reply.term, tally: candidacy.tally.granted },
+    'pre-vote received',
+  );
   if (reply.term > term) {
-    node.log.debug(
+    node.logger.debug(
       { term: reply.term },
       'pre-vote denied: found newer term, falling back to follower',
     );
@@ -165,7 +168,7 @@ function countPreVote(
   const { tally } = candidacy;
   if (now.ms > candidacy.deadlineMs || !tally.count(from, granted)) return;
   const term = node.currentTerm + 1;
-  node.log.debug(
+  node.logger.debug(
     { from, term, tally: tally.granted },
     granted ? 'pre-vote granted' : 'pre-vote denied',
   );
@@ -176,11 +179,11 @@ function countPreVote(
     votesNeeded: tally.needed,
   };
   if (tally.won) {
-    node.log.info(result, 'pre-vote successful, starting election');
+    node.logger.info(result, 'pre-vote successful, starting election');
     resetElectionTimeout(node, candidacy, now, out);
     startElection(node, candidacy, now, out);
   } else if (tally.lost) {
-    node.log.info(result, 'pre-vote campaign failed, waiting for election timeout');
+    node.logger.info(result, 'pre-vote campaign failed, waiting for election timeout');
   }
 }
 
@@ -212,29 +215,29 @@ function startElection(node: NodeState, candidacy: Candidacy, now: Now, out: Eff
     leadershipTransfer: node.candidateFromTransfer,
   });
   for (const to of otherVoters(node)) {
-    node.log.debug({ term, from: to.id, address: to.address }, 'asking for vote');
+    node.logger.debug({ term, from: to.id, address: to.address }, 'asking for vote');
     out.push({ kind: 'sendVote', candidacy, to, request });
   }
   if (isVoter) {
-    node.log.debug({ term, id }, 'voting for self');
+    node.logger.debug({ term, id }, 'voting for self');
     countVote(node, candidacy, id, true, now, out);
   }
 }
 
 /** Handles a vote reply. Replies to an earlier candidacy are dropped. */
-export const onVoteReply: Rule<'voteReply'> = (node, response, now, out) => {
+export const onVoteReply: Handler<'voteReply'> = (node, response, now, out) => {
   const { candidacy, from } = response;
   const { reply, error } = verifyVoteReply(node, response, now);
   if (node.candidacy !== candidacy || candidacy.phase !== 'vote') return;
   if (reply === undefined) {
     const target = formatMember(node.configurations.latest, from);
     const fields = { target, error, term: node.currentTerm };
-    node.log.error(fields, 'failed to make requestVote RPC');
+    node.logger.error(fields, 'failed to make requestVote RPC');
     countVote(node, candidacy, from, false, now, out);
     return;
   }
   if (reply.term > node.currentTerm) {
-    node.log.debug({ term: reply.term }, 'newer term discovered, fallback to follower');
+    node.logger.debug({ term: reply.term }, 'newer term discovered, fallback to follower');
     followNewerTerm(node, reply.term, now, out);
     return;
   }
@@ -253,10 +256,10 @@ function countVote(
   const { tally } = candidacy;
   if (now.ms > candidacy.deadlineMs || !tally.count(from, granted)) return;
   if (granted) {
-    node.log.debug({ from, term: node.currentTerm, tally: tally.granted }, 'vote granted');
+    node.logger.debug({ from, term: node.currentTerm, tally: tally.granted }, 'vote granted');
   }
   if (!tally.won) return;
-  node.log.info({ term: node.currentTerm, tally: tally.granted }, 'election won');
+  node.logger.info({ term: node.currentTerm, tally: tally.granted }, 'election won');
   becomeLeader(node, now, out);
   startLeadership(node, now, out);
 }

@@ -16,7 +16,7 @@ import {
   server,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   timersOf,
   voteRequestFrom,
   voters,
@@ -52,7 +52,7 @@ function receiveReply(node: NodeState, id = 'b'): Effects {
     sentAtMs: 0,
     receivedAtMs: 0,
   };
-  return stepPeerLane(node, { kind: 'appendReply', ...sent, outcome: { reply } });
+  return stepPeerLoop(node, { kind: 'appendReply', ...sent, outcome: { reply } });
 }
 
 /** Fails the latest request to `id`. */
@@ -61,7 +61,7 @@ function failRequest(node: NodeState, id: string): Effects {
   const { epoch, matchIndex: prevIndex } = peer;
   const sent = { peer, epoch, prevIndex, count: 0, commitIndex: 0, round: 1 };
   const outcome = { error: new Error('unreachable') };
-  return stepPeerLane(node, {
+  return stepPeerLoop(node, {
     kind: 'appendReply',
     ...sent,
     sentAtMs: 0,

@@ -3,7 +3,7 @@ import { hasVote, type ServerID, votersOf } from '../../configuration.ts';
 import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { verifyOutcome } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendNow } from '../replication/replication.ts';
@@ -57,12 +57,12 @@ export function pickServer(
 }
 
 /** Starts a transfer: replicates all entries to the target, then tells it to campaign. */
-export const onTransfer: Rule<'transfer'> = (node, { target, requestID }, now, out) => {
+export const onTransfer: Handler<'transfer'> = (node, { target, requestID }, now, out) => {
   const reject = (error: Error): void => out.fail(requestID, error);
   const { leadership } = node;
   if (leadership === null) return reject(ErrNotLeader);
   if (leadership.transfer !== null) {
-    node.log.debug({}, 'leadership transfer in progress');
+    node.logger.debug({}, 'leadership transfer in progress');
     return reject(ErrLeadershipTransferInProgress);
   }
   const peer =
@@ -85,7 +85,7 @@ function transferTo(
   { requestID, tried, id, address }: Pick<Transfer, 'requestID' | 'tried' | 'id' | 'address'>,
   out: Effects,
 ): void {
-  node.log.debug({ id, address }, 'starting leadership transfer');
+  node.logger.debug({ id, address }, 'starting leadership transfer');
   const { round } = peer.leadership;
   peer.leadership.transfer = { requestID, tried, id, address, phase: 'catching-up', round };
   sendNow(node, peer, out);
@@ -134,7 +134,7 @@ export function maybeSendTimeoutNow(
 }
 
 /** Handles the TimeoutNow result. On success, restarts the timeout to allow for the election. */
-export const onTimeoutNowReply: Rule<'timeoutNowReply'> = (node, input, now, out) => {
+export const onTimeoutNowReply: Handler<'timeoutNowReply'> = (node, input, now, out) => {
   const { transfer, outcome } = input;
   const { error = null } = verifyOutcome(node, transfer.id, outcome, now.ms);
   if (node.leadership?.transfer !== transfer) return;
@@ -169,7 +169,7 @@ export function finishTransfer(
 ): void {
   const { transfer } = leadership;
   if (transfer === null) return;
-  node.log.debug({}, error?.message ?? 'lost leadership during transfer (expected)');
+  node.logger.debug({}, error?.message ?? 'lost leadership during transfer (expected)');
   leadership.transfer = null;
   out.cancelTimer('transfer');
   if (error !== null) out.fail(transfer.requestID, error);

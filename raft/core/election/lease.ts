@@ -1,7 +1,7 @@
 import { formatDuration } from '../../../internal/time/duration.ts';
 import { votersOf } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
-import type { PeerRule } from '../handler.ts';
+import type { PeerHandler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { quorumSize } from '../quorum.ts';
@@ -19,7 +19,7 @@ const PAUSE_THRESHOLD_MS = 10;
  * not receive replies: the leader sends heartbeats and checks again before it steps down. Go:
  * `checkLeaderLease`.
  */
-export const onLeaseTimeout: PeerRule<'leaseTimer'> = (node, timer, out) => {
+export const onLeaseTimeout: PeerHandler<'leaseTimer'> = (node, timer, out) => {
   const { leadership, nowMs, lateMs } = timer;
   const { removal } = leadership;
   if (removal !== null) out.push({ kind: 'post', input: { kind: 'decideRemoval', removal } });
@@ -51,8 +51,8 @@ export const onLeaseTimeout: PeerRule<'leaseTimer'> = (node, timer, out) => {
       missedDuringPause += 1;
     } else {
       const fields = { 'server-id': id, time: formatDuration(silenceMs) };
-      if (silenceMs <= 3 * leaseMs) node.log.warn(fields, 'failed to contact');
-      else node.log.debug(fields, 'failed to contact');
+      if (silenceMs <= 3 * leaseMs) node.logger.warn(fields, 'failed to contact');
+      else node.logger.debug(fields, 'failed to contact');
     }
   }
   const quorum = quorumSize(node.configurations.latest);
@@ -60,7 +60,7 @@ export const onLeaseTimeout: PeerRule<'leaseTimer'> = (node, timer, out) => {
     out.setTimer('lease', Math.max(leaseMs - longestSilenceMs, MIN_LEASE_CHECK_MS));
   } else if (contacted + missedDuringPause >= quorum) recheckAfterPause(node, leadership, out);
   else {
-    node.log.warn({}, 'failed to contact quorum of nodes, stepping down');
+    node.logger.warn({}, 'failed to contact quorum of nodes, stepping down');
     out.recordMetric('raft.transition.leader_lease_timeout', 1);
     resign({ kind: 'resign', leadership }, out);
   }

@@ -3,7 +3,7 @@ import { hasVote, inConfiguration } from '../../configuration.ts';
 import { type RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
 import { hasAnotherLeader, isUnknownCandidate } from '../admit/candidates.ts';
 import { senderOf } from '../admit/sender-identity.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
 import { isUpToDate } from './request-vote.ts';
@@ -19,7 +19,7 @@ function shouldGrantPreVote(node: NodeState, request: RequestPreVoteRequest, now
   const sender = senderOf(node.self, request);
   const { id, address: from } = sender;
   const reject = (fields: LogFields, message: string): false => {
-    node.log.warn(fields, message);
+    node.logger.warn(fields, message);
     return false;
   };
   if (isUnknownCandidate(node, request, !inConfiguration(latest, id))) {
@@ -60,7 +60,7 @@ function hasRecentPreVote({ deadLeader: dead, currentTerm, config }: NodeState, 
  * Replies whether this server would grant a vote. Stores nothing, and does not count as contact
  * with a leader. Go: `requestPreVote`.
  */
-export const onRequestPreVote: Rule<'requestPreVote'> = (
+export const onRequestPreVote: Handler<'requestPreVote'> = (
   node,
   { request, requestID },
   now,
@@ -73,7 +73,7 @@ export const onRequestPreVote: Rule<'requestPreVote'> = (
   }
   const granted = shouldGrantPreVote(node, request, now);
   if (granted && request.term > node.currentTerm) {
-    node.log.debug({}, 'received a requestPreVote with a newer term, grant the pre-vote');
+    node.logger.debug({}, 'received a requestPreVote with a newer term, grant the pre-vote');
   }
   // Another server is campaigning: if this one campaigned too, they would split the vote.
   if (granted && node.deadLeader !== null) {

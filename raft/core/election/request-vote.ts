@@ -5,7 +5,7 @@ import { type RequestVoteRequest, RequestVoteResponse } from '../../ports/messag
 import type { PeerName } from '../../ports/transport.ts';
 import { senderOf } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
 import type { RequestID, Vote } from '../state-parts.ts';
@@ -63,12 +63,12 @@ export function isUpToDate(
   const { index, term } = requiredEntryOf(node);
   if (term > lastLogTerm) {
     const terms = { 'last-term': term, 'last-candidate-term': lastLogTerm };
-    node.log.warn({ candidate, ...terms }, `${rejecting} our last term is greater`);
+    node.logger.warn({ candidate, ...terms }, `${rejecting} our last term is greater`);
     return false;
   }
   if (term === lastLogTerm && index > lastLogIndex) {
     const indexes = { 'last-index': index, 'last-candidate-index': lastLogIndex };
-    node.log.warn({ candidate, ...indexes }, `${rejecting} our last index is greater`);
+    node.logger.warn({ candidate, ...indexes }, `${rejecting} our last index is greater`);
     return false;
   }
   return true;
@@ -78,10 +78,10 @@ export function isUpToDate(
 function tryGrantVote(node: NodeState, candidate: Candidate, now: Now, out: Effects): boolean {
   const { request, id, encoded, address } = candidate;
   if (node.vote !== null && node.vote.term === request.term) {
-    node.log.info({ term: request.term }, 'duplicate requestVote for same term');
+    node.logger.info({ term: request.term }, 'duplicate requestVote for same term');
     if (!isVoteFor(node.vote, candidate)) return false;
     // The candidate's log may have fallen behind since the first request, so compare again.
-    node.log.warn({ candidate: address }, 'duplicate requestVote from');
+    node.logger.warn({ candidate: address }, 'duplicate requestVote from');
     return isUpToDate(node, request, address);
   }
   if (!isUpToDate(node, request, address)) return false;
@@ -95,7 +95,7 @@ function tryGrantVote(node: NodeState, candidate: Candidate, now: Now, out: Effe
  * Handles RequestVote (§5.2, §5.4.1, figure 2): rejects a stale term, then grants the vote if none
  * has been cast and the candidate's log is up to date. The vote is persisted before the reply.
  */
-export const onRequestVote: Rule<'requestVote'> = (node, { request, requestID }, now, out) => {
+export const onRequestVote: Handler<'requestVote'> = (node, { request, requestID }, now, out) => {
   if (request.term < node.currentTerm) return replyToRequestVote(node, requestID, false, out);
   adoptCandidateTerm(node, request, now, out);
   replyToRequestVote(
@@ -114,7 +114,7 @@ export function adoptCandidateTerm(
   out: Effects,
 ): void {
   if (term <= node.currentTerm) return;
-  node.log.debug({}, 'lost leadership because received a requestVote with a newer term');
+  node.logger.debug({}, 'lost leadership because received a requestVote with a newer term');
   followNewerTerm(node, term, now, out);
 }
 

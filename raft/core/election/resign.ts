@@ -1,33 +1,33 @@
 import { formatPeer } from '../../configuration.ts';
 import { ErrLeadershipLost } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
-import type { InputOf, PeerRule, Rule } from '../handler.ts';
+import type { Handler, InputOf, PeerHandler } from '../handler.ts';
 import { hasOtherVoter } from '../node-state.ts';
 import { becomeFollower } from '../role.ts';
 import { MAX_FAILURE_SCALE } from '../timers.ts';
 
 /**
- * Starts stepping down from a peer lane, since the main lane may be blocked on the disk or the FSM.
- * The node immediately reports itself as a follower and stops sending heartbeats. The main lane
+ * Starts stepping down from a peer loop, since the main loop may be blocked on the disk or the FSM.
+ * The node immediately reports itself as a follower and stops sending heartbeats. The main loop
  * completes the transition when it processes `input`.
  */
 export function resign(input: InputOf<'resign' | 'newerTerm'>, out: Effects): void {
   input.leadership.isResigning = true;
   out.push({ kind: 'post', input });
-  // The main lane may be waiting for this quorum check, which can no longer succeed.
+  // The main loop may be waiting for this quorum check, which can no longer succeed.
   const verifyID = input.leadership.restore?.verifyID ?? null;
   if (verifyID !== null) out.fail(verifyID, ErrLeadershipLost);
 }
 
 /** Steps down, unless this leadership has already ended. */
-export const onResign: Rule<'resign'> = (node, { leadership }, now, out) => {
+export const onResign: Handler<'resign'> = (node, { leadership }, now, out) => {
   if (node.leadership === leadership) becomeFollower(node, now, out);
 };
 
 /** Steps down when the leader's stores are blocked, unless there is no other voter. */
-export const onStoresBlocked: PeerRule<'storesBlocked'> = (node, { leadership }, out) => {
+export const onStoresBlocked: PeerHandler<'storesBlocked'> = (node, { leadership }, out) => {
   if (!hasOtherVoter(node)) return;
-  node.log.warn({}, 'store operations are blocked on the thread pool, stepping down');
+  node.logger.warn({}, 'store operations are blocked on the thread pool, stepping down');
   resign({ kind: 'resign', leadership }, out);
 };
 
@@ -36,11 +36,11 @@ export const onStoresBlocked: PeerRule<'storesBlocked'> = (node, { leadership },
  * backoff reaches its cap (about ten seconds), steps down so that a voter with readable data can
  * lead.
  */
-export const onReadFailed: PeerRule<'readFailed'> = (node, { peer }, out) => {
+export const onReadFailed: PeerHandler<'readFailed'> = (node, { peer }, out) => {
   peer.readFailures += 1;
   if (peer.readFailures < MAX_FAILURE_SCALE || !hasOtherVoter(node)) return;
   if (peer.leadership.restore?.isStoring) return; // the follower will get that snapshot
   const fields = { peer: formatPeer(peer.server) };
-  node.log.error(fields, 'failed to read entries or snapshot for a follower, stepping down');
+  node.logger.error(fields, 'failed to read entries or snapshot for a follower, stepping down');
   resign({ kind: 'resign', leadership: peer.leadership }, out);
 };

@@ -3,7 +3,7 @@ import { type TimeoutNowRequest, TimeoutNowResponse } from '../../ports/messages
 import { RaftState } from '../../state.ts';
 import { isSameServer, senderOf } from '../admit/sender-identity.ts';
 import { reasonNotToCampaign } from '../follower.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { campaign } from './election.ts';
@@ -37,7 +37,7 @@ function reasonNotToTakeOver(node: NodeState, request: TimeoutNowRequest, now: N
 }
 
 /** TimeoutNow receiver: starts an election without pre-votes. */
-export const onTimeoutNow: Rule<'timeoutNow'> = (node, { request, requestID }, now, out) => {
+export const onTimeoutNow: Handler<'timeoutNow'> = (node, { request, requestID }, now, out) => {
   const reason = reasonNotToTakeOver(node, request, now);
   if (reason !== null) {
     // The request is stale.
@@ -45,7 +45,7 @@ export const onTimeoutNow: Rule<'timeoutNow'> = (node, { request, requestID }, n
       'ERR_LEADERSHIP_TRANSFER_FAILED',
       `refused to start an election: ${reason}`,
     );
-    node.log.warn({ reason }, 'rejecting leadership transfer');
+    node.logger.warn({ reason }, 'rejecting leadership transfer');
     return out.fail(requestID, error);
   }
   out.push({

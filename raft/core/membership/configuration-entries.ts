@@ -81,7 +81,7 @@ export function truncateLog(node: NodeState, from: number): void {
 /** Deletes the whole log when it is inconsistent with a snapshot. */
 export function dropLog(node: NodeState, out: Effects): void {
   truncateLog(node, 0);
-  node.log.info({}, 'removing all old logs from log store');
+  node.logger.info({}, 'removing all old logs from log store');
   out.push({ kind: 'dropLog' });
 }
 

@@ -21,7 +21,7 @@ import {
   server,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -225,7 +225,7 @@ describe('replication to a removed server', () => {
     expect(request).toMatchObject({ first: 3, last: 3 });
     expect(peerTimersOf(out, b)).toContain('nextHeartbeat=off');
     expect(leadership.peers.has('b')).toBe(false);
-    expect(stepPeerLane(node, { kind: 'peerTimer', peer: b, timer: 'nextHeartbeat' }).list).toEqual(
+    expect(stepPeerLoop(node, { kind: 'peerTimer', peer: b, timer: 'nextHeartbeat' }).list).toEqual(
       [],
     );
     const observation = { kind: 'PeerObservation', removed: true, peer: server('b') };
@@ -260,13 +260,13 @@ describe('replication to a removed server', () => {
       receivedAtMs: 77,
     } as const;
     const reply = new AppendEntriesResponse({ term: 9 });
-    expect(stepPeerLane(node, { ...late, outcome: { reply } }).list).toEqual([]);
+    expect(stepPeerLoop(node, { ...late, outcome: { reply } }).list).toEqual([]);
     expect(b).toMatchObject({ lastContactMs: 0, heartbeatInFlight: false });
     const { epoch } = request;
     const error = new Error('unreachable');
-    stepPeerLane(node, { kind: 'sendFailed', peer: b, epoch, error });
+    stepPeerLoop(node, { kind: 'sendFailed', peer: b, epoch, error });
     for (const timer of ['commit', 'retry', 'nextHeartbeat'] as const) {
-      const out = stepPeerLane(node, { kind: 'peerTimer', peer: b, timer });
+      const out = stepPeerLoop(node, { kind: 'peerTimer', peer: b, timer });
       expect([out.list, out.timers]).toEqual([[], []]);
     }
   });
@@ -274,7 +274,7 @@ describe('replication to a removed server', () => {
   it('stops if the server is unreachable', () => {
     const { node, b } = removing();
     const error = new Error('unreachable');
-    const out = stepPeerLane(node, { kind: 'sendFailed', peer: b, epoch: 0, error });
+    const out = stepPeerLoop(node, { kind: 'sendFailed', peer: b, epoch: 0, error });
     expect(kindsOf(out)).toEqual(['closePipeline', 'closePipeline']);
     expect(peerTimersOf(out, b)).toEqual(['commit=off', 'retry=off']);
   });
@@ -282,7 +282,7 @@ describe('replication to a removed server', () => {
   it('stops instead of sending a snapshot', () => {
     const { node, b } = removing();
     const gone = { kind: 'entriesUnavailable', peer: b, epoch: 0 } as const;
-    expect(kindsOf(stepPeerLane(node, gone))).toEqual(['closePipeline']);
+    expect(kindsOf(stepPeerLoop(node, gone))).toEqual(['closePipeline']);
   });
 
   it('stops immediately during backoff or a snapshot transfer', () => {

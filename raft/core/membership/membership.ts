@@ -12,7 +12,7 @@ import {
 import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { hasOtherVoter, lastIndexOf, type NodeState } from '../node-state.ts';
 import { resolveConfirmedReads } from '../read/verify-leader.ts';
@@ -53,7 +53,7 @@ export function acceptsConfigurationChange(node: NodeState, own?: CatchUp): bool
  * Adds, removes or changes one server (§6, thesis chapter 4). The change takes effect when
  * appended; the caller's future resolves when it commits. Go: `appendConfigurationEntry`.
  */
-export const onChangeConfiguration: Rule<'changeConfiguration'> = (
+export const onChangeConfiguration: Handler<'changeConfiguration'> = (
   node,
   { change, requestID },
   now,
@@ -93,7 +93,7 @@ export const onChangeConfiguration: Rule<'changeConfiguration'> = (
  * Removes or demotes a voter once a majority of the remaining voters has replied, or fails after an
  * election timeout. Runs on each voter's first reply and on each lease check. Go has no equivalent.
  */
-export const onDecideRemoval: Rule<'decideRemoval'> = (node, { removal }, now, out) => {
+export const onDecideRemoval: Handler<'decideRemoval'> = (node, { removal }, now, out) => {
   const { leadership } = node;
   if (leadership?.removal !== removal || leadership.restore !== null) return;
   const quorumError = removalQuorumError(node, leadership, removal);
@@ -141,7 +141,7 @@ function changeConfiguration(
   now: Now,
   out: Effects,
 ): void {
-  node.log.info(
+  node.logger.info(
     {
       command: configurationChangeCommandToString(change.command),
       'server-id': change.serverID,
@@ -169,7 +169,7 @@ function changeConfiguration(
  * Completes or fails a catch-up. The configuration changes right after a reply, so the server is
  * known to be alive. If another change or a transfer is in progress, the next reply retries.
  */
-export const onCatchUp: Rule<'catchUp'> = (node, { catchUp }, now, out) => {
+export const onCatchUp: Handler<'catchUp'> = (node, { catchUp }, now, out) => {
   const { change, requestID, peer } = catchUp;
   const { leadership } = peer;
   if (node.leadership !== leadership || catchUpOf(peer) !== catchUp) return;
@@ -177,7 +177,7 @@ export const onCatchUp: Rule<'catchUp'> = (node, { catchUp }, now, out) => {
   const isReady = hasCaughtUp(node, catchUp, now);
   if (catchUp.failure !== null) {
     const what = change.command === ConfigurationChangeCommand.AddVoter ? 'voter' : 'nonvoter';
-    node.log.warn({ error: catchUp.failure }, `failed to add ${what}`);
+    node.logger.warn({ error: catchUp.failure }, `failed to add ${what}`);
     finishCatchUp(catchUp, catchUp.failure, out);
     return;
   }
@@ -190,7 +190,7 @@ export const onCatchUp: Rule<'catchUp'> = (node, { catchUp }, now, out) => {
 };
 
 /** Cancels a pending membership change, leaving the configuration unchanged. */
-export const onStopCatchUp: Rule<'stopCatchUp'> = (node, { requestID }, _now, out) => {
+export const onStopCatchUp: Handler<'stopCatchUp'> = (node, { requestID }, _now, out) => {
   const { leadership } = node;
   if (leadership?.removal?.requestID === requestID) leadership.removal = null;
   for (const catchUp of leadership?.catchUps.values() ?? []) {
@@ -208,7 +208,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
     if (server.id === node.self.id) continue;
     const known = leadership.peers.get(server.id);
     if (known === undefined) {
-      node.log.info({ peer: server.id }, 'added peer, starting replication');
+      node.logger.info({ peer: server.id }, 'added peer, starting replication');
       const peer =
         adoptCatchUpPeer(leadership, server) ??
         new Progress(leadership, server, lastIndexOf(node) + 1, now.ms);
@@ -221,7 +221,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
       continue;
     }
     if (known.server.address !== server.address) {
-      node.log.info({ peer: server.id }, 'updating peer');
+      node.logger.info({ peer: server.id }, 'updating peer');
       returnToProbe(known, out);
       known.mustSend = true;
     }
@@ -231,7 +231,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
   for (const [id, peer] of leadership.peers) {
     if (inConfiguration(latest, id)) continue;
     const lastIndex = node.terms.lastIndex;
-    node.log.info({ peer: id, 'last-index': lastIndex }, 'removed peer, stopping replication');
+    node.logger.info({ peer: id, 'last-index': lastIndex }, 'removed peer, stopping replication');
     leadership.peers.delete(id);
     recordFormerMember(node, peer);
     const data = { kind: 'PeerObservation', removed: true, peer: { ...peer.server } } as const;
@@ -252,7 +252,7 @@ function recordFormerMember(node: NodeState, peer: Progress): void {
  * Appends a no-op listing the former members if a follower's list may be incomplete. During a
  * restore or after TimeoutNow, no entry may be appended, so the next commit retries.
  */
-export const announceFormerMembers: Rule<'announceFormerMembers'> = (node, input, now, out) => {
+export const announceFormerMembers: Handler<'announceFormerMembers'> = (node, input, now, out) => {
   const { leadership } = input;
   if (node.leadership !== leadership || !leadership.mustAnnounce) return;
   if (leadership.restore !== null || leadership.transfer?.phase === 'timeout-now-sent') return;

@@ -14,7 +14,7 @@ import {
   server,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import {
   ackEntries,
@@ -24,7 +24,7 @@ import {
   establishedLeader,
   REQUEST_ID,
   respondToProbe,
-  runMainLane,
+  runMainLoop,
 } from '../../../dev/fixtures/new-server.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -56,7 +56,7 @@ describe('a new voter', () => {
       first: 1,
       last: 2,
     });
-    const out = runMainLane(node, ackEntries(node, catchUpEffects));
+    const out = runMainLoop(node, ackEntries(node, catchUpEffects));
     expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestID: REQUEST_ID, index: 3 });
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
     expect(peerOf(node, 'd')).toBe(probe.peer);
@@ -101,7 +101,7 @@ describe('a new voter', () => {
       first: 3,
       last: 2,
     });
-    runMainLane(node, ackEntries(node, catchUpEffects));
+    runMainLoop(node, ackEntries(node, catchUpEffects));
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
   });
 
@@ -113,7 +113,7 @@ describe('a new voter', () => {
     const probe = add(node, 'd');
     const refused = respondToProbe(node, probe, replyFields);
     expect(kindsOf(refused)).toEqual(['post']);
-    const out = runMainLane(node, refused);
+    const out = runMainLoop(node, refused);
     expect(out.list).toEqual([{ kind: 'closePipeline', peer: probe.peer }, failure(text)]);
     expect(node).toMatchObject({ role: RaftState.Leader, configurations: { latestIndex: 1 } });
   });
@@ -126,7 +126,7 @@ describe('a new voter', () => {
     const rpcHeader = { ...headerOf('d'), clusterID };
     const reply = new AppendEntriesResponse({ rpcHeader, term: 2, lastLog: 50 });
     const known = { kind: 'heartbeatReply', peer, round, sentAtMs: 0, receivedAtMs: 0 } as const;
-    const out = stepPeerLane(node, { ...known, outcome: { reply } });
+    const out = stepPeerLoop(node, { ...known, outcome: { reply } });
     expect(singleEffect(out, 'sendAppend')).toMatchObject({ prevIndex: 2, last: 2 });
   });
 
@@ -135,7 +135,7 @@ describe('a new voter', () => {
     const { peer, round } = add(node, 'd', { serverAddress: 'x:1' });
     const reply = new AppendEntriesResponse({ rpcHeader: headerOf('b'), term: 0, success: true });
     const known = { kind: 'heartbeatReply', peer, round, sentAtMs: 0, receivedAtMs: 0 } as const;
-    const out = runMainLane(node, stepPeerLane(node, { ...known, outcome: { reply } }));
+    const out = runMainLoop(node, stepPeerLoop(node, { ...known, outcome: { reply } }));
     expect(out.list.at(-1)).toEqual(failure(/from server "d" at x:1, got one from "b"$/));
   });
 
@@ -148,7 +148,7 @@ describe('a new voter', () => {
     const no = { success: false, noRetryBackoff: true, lastLog: 2 };
     const refused = appendReplied(node, request, no);
     expect(kindsOf(refused)).toEqual(['post']);
-    const out = runMainLane(node, refused);
+    const out = runMainLoop(node, refused);
     expect(out.list.at(-1)).toEqual(failure(/this cluster's entry 2, found a conflicting entry/));
   });
 
@@ -157,10 +157,10 @@ describe('a new voter', () => {
     const { peer, round } = add(node, 'd');
     const error = new Error('getaddrinfo ENOTFOUND d');
     const known = { peer, round, sentAtMs: 0, receivedAtMs: 0 };
-    stepPeerLane(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
-    const fire = () => stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'catchUp' });
+    stepPeerLoop(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
+    const fire = () => stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'catchUp' });
     for (let i = 1; i < 10; i += 1) expect(fire().list).toEqual([]);
-    const out = runMainLane(node, fire());
+    const out = runMainLoop(node, fire());
     const text = /^d at d:1 did not.*: no response for 20s \(.*ENOTFOUND d\)/;
     expect(out.list.at(-1)).toEqual(failure(text));
     expect(node.configurations.latestIndex).toBe(1);
@@ -171,10 +171,10 @@ describe('a new voter', () => {
     const { peer, round } = add(node, 'd');
     const error = new RaftError('ERR_CONNECTION_LOST', 'EOF: d:1 closed the connection');
     const known = { peer, round, sentAtMs: 0, receivedAtMs: 0 };
-    stepPeerLane(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
-    const fire = () => stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'catchUp' });
+    stepPeerLoop(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
+    const fire = () => stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'catchUp' });
     for (let i = 1; i < 10; i += 1) fire();
-    const out = runMainLane(node, fire());
+    const out = runMainLoop(node, fire());
     expect(out.list.at(-1)).toEqual(failure(/closed the connection\). Check its logs/));
   });
 
@@ -183,19 +183,19 @@ describe('a new voter', () => {
     const { peer, round } = add(node, 'd');
     const error = new RaftError('ERR_INVALID_ADDRESS', 'expected host:port, got "d"');
     const known = { peer, round, sentAtMs: 0, receivedAtMs: 0 };
-    const out = stepPeerLane(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
+    const out = stepPeerLoop(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
     const refusal = failure(/^d at d:1 did not become a voter: expected host:port, got "d"$/);
-    expect(runMainLane(node, out).list.at(-1)).toEqual(refusal);
+    expect(runMainLoop(node, out).list.at(-1)).toEqual(refusal);
   });
 
   it('is rejected after ten rounds if it cannot keep up with writes', () => {
     const node = establishedLeader();
     const probe = add(node, 'd');
-    let out = runMainLane(node, ackEntries(node, respondToProbe(node, probe), 2000), 2000);
+    let out = runMainLoop(node, ackEntries(node, respondToProbe(node, probe), 2000), 2000);
     for (let round = 2; round <= 10; round += 1) {
       expect(out.list).toEqual([]);
       const ms = round * 2000;
-      out = runMainLane(node, heartbeatReplied(node, probe, {}, ms), ms);
+      out = runMainLoop(node, heartbeatReplied(node, probe, {}, ms), ms);
     }
     expect(out.list.at(-1)).toEqual(failure(/within 10 rounds, the last one took 2s/));
   });
@@ -204,8 +204,8 @@ describe('a new voter', () => {
     const node = establishedLeader();
     const probe = add(node, 'd');
     const late = ackEntries(node, respondToProbe(node, probe));
-    expect(runMainLane(node, late, 501).list).toEqual([]);
-    runMainLane(node, heartbeatReplied(node, probe, {}, 510), 520);
+    expect(runMainLoop(node, late, 501).list).toEqual([]);
+    runMainLoop(node, heartbeatReplied(node, probe, {}, 510), 520);
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
   });
 
@@ -224,10 +224,10 @@ describe('while a new voter catches up', () => {
     const out = change(node, 'c', { command: Command.RemoveServer, unchecked: true });
     expect(singleEffect(out, 'bindEntry').index).toBe(3);
     // The removal is not committed yet, so the next reply retries.
-    expect(runMainLane(node, ready).list).toEqual([]);
+    expect(runMainLoop(node, ready).list).toEqual([]);
     commitWith(node, 'b', 3);
     const error = expect.objectContaining({ code: 'ERR_CONFIGURATION_CHANGED' });
-    const refused = runMainLane(node, heartbeatReplied(node, probe));
+    const refused = runMainLoop(node, heartbeatReplied(node, probe));
     expect(effectsOfKind(refused, 'fail')).toEqual([
       { kind: 'fail', requestID: REQUEST_ID, error },
     ]);
@@ -238,9 +238,9 @@ describe('while a new voter catches up', () => {
     const probe = add(node, 'd');
     const ready = ackEntries(node, respondToProbe(node, probe));
     step(node, { kind: 'transfer', target: { id: 'b', address: 'b:1' }, requestID: 1 });
-    expect(runMainLane(node, ready).list).toEqual([]);
+    expect(runMainLoop(node, ready).list).toEqual([]);
     step(node, { kind: 'timer', timer: 'transfer' });
-    runMainLane(node, heartbeatReplied(node, probe));
+    runMainLoop(node, heartbeatReplied(node, probe));
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
   });
 
@@ -273,7 +273,7 @@ describe('while a new voter catches up', () => {
     const ready = ackEntries(node, respondToProbe(node, probe));
     const out = step(node, { kind: 'stopCatchUp', requestID: REQUEST_ID });
     expect(out.list).toEqual([{ kind: 'closePipeline', peer: probe.peer }]);
-    expect(runMainLane(node, ready).list).toEqual([]);
+    expect(runMainLoop(node, ready).list).toEqual([]);
     expect(hasVote(node.configurations.latest, 'd')).toBe(false);
   });
 
@@ -282,7 +282,7 @@ describe('while a new voter catches up', () => {
     const probe = add(node, 'd');
     const catchUpEffects = singleEffect(respondToProbe(node, probe), 'sendAppend');
     const heartbeat = singleEffect(
-      stepPeerLane(node, { kind: 'peerTimer', peer: probe.peer, timer: 'nextHeartbeat' }),
+      stepPeerLoop(node, { kind: 'peerTimer', peer: probe.peer, timer: 'nextHeartbeat' }),
       'sendHeartbeat',
     );
     step(node, { kind: 'stopCatchUp', requestID: REQUEST_ID });
@@ -314,7 +314,7 @@ describe('AddVoter for an existing member', () => {
     const b = peerOf(node, 'b');
     const probe = add(node, 'b', { serverAddress: 'b:9' });
     expect(probe.peer.server.address).toBe('b:9');
-    const out = runMainLane(node, respondToProbe(node, probe, { lastLog: 2, term: 2 }));
+    const out = runMainLoop(node, respondToProbe(node, probe, { lastLog: 2, term: 2 }));
     expect(effectsOfKind(out, 'sendAppend').filter(({ peer }) => peer === probe.peer)).toEqual([]);
     expect(out.list).toContainEqual({ kind: 'closePipeline', peer: probe.peer });
     expect(b.server).toEqual({ suffrage: ServerSuffrage.Voter, id: 'b', address: 'b:9' });
@@ -326,13 +326,13 @@ describe('AddVoter for an existing member', () => {
     const probe = add(node, 'a', { serverAddress: 'a:9' });
     expect(probe.request.rpcHeader).toMatchObject({ id: null, addr: null });
     expect(node.configurations.latestIndex).toBe(1);
-    runMainLane(node, respondToProbe(node, probe, { lastLog: 2, term: 2 }));
+    runMainLoop(node, respondToProbe(node, probe, { lastLog: 2, term: 2 }));
     expect(node.configurations.latest.servers[0]?.address).toBe('a:9');
   });
 
   it('rejects an address change if the voter has lost its data', () => {
     const node = establishedLeader();
-    const out = runMainLane(node, respondToProbe(node, add(node, 'b', { serverAddress: 'b:9' })));
+    const out = runMainLoop(node, respondToProbe(node, add(node, 'b', { serverAddress: 'b:9' })));
     const text = /acknowledged entry 2, but its log ends at 0: it has lost data/;
     expect(out.list.at(-1)).toEqual(failure(text));
   });

@@ -81,7 +81,7 @@ export function startCatchUp(
     reported: false,
   });
   if (!isNonvoter({ change })) {
-    node.log.info({ 'server-id': id, 'server-addr': address }, 'catching up new voter');
+    node.logger.info({ 'server-id': id, 'server-addr': address }, 'catching up new voter');
   }
   out.setPeerTimer(peer, 'catchUp', node.config.electionTimeoutMs);
   sendHeartbeat(node, peer, out);

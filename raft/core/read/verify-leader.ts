@@ -1,7 +1,7 @@
 import { votersOf } from '../../configuration.ts';
 import { ErrNotLeader } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { NodeState } from '../node-state.ts';
 import { reachedByQuorum } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
@@ -11,7 +11,7 @@ import type { Leadership, PendingRead, Progress } from '../state-parts.ts';
  * Checks that this node is still leader (§8, thesis §6.4): a majority of the voters must
  * acknowledge a request sent after the call. Go: `verifyLeader`.
  */
-export const onVerify: Rule<'verify'> = (node, { requestID }, _now, out) => {
+export const onVerify: Handler<'verify'> = (node, { requestID }, _now, out) => {
   const { leadership } = node;
   if (leadership === null) out.fail(requestID, ErrNotLeader);
   else confirmLeadership(node, leadership, { requestID, readIndex: undefined }, out);
@@ -27,7 +27,7 @@ function mayRead(node: NodeState, leadership: Leadership): boolean {
  * index, and confirm leadership with a quorum. The runtime then waits for the FSM to apply that
  * index. Go has no equivalent.
  */
-export const onReadIndex: Rule<'readIndex'> = (node, { requestID }, _now, out) => {
+export const onReadIndex: Handler<'readIndex'> = (node, { requestID }, _now, out) => {
   const { leadership } = node;
   if (leadership === null) out.fail(requestID, ErrNotLeader);
   else if (!mayRead(node, leadership)) leadership.reads.defer(requestID);

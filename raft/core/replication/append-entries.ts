@@ -13,7 +13,7 @@ import {
   recordLeaderContact,
   recordRestoreFlag,
 } from '../follower.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import { trackEntries, truncateLog } from '../membership/configuration-entries.ts';
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { RequestID } from '../state-parts.ts';
@@ -24,7 +24,12 @@ import { followLeader } from '../term.ts';
  * previous entry, (3) delete conflicting entries, (4) append new ones, (5) update the commit index.
  * Replies only once the entries are durable.
  */
-export const onAppendEntries: Rule<'appendEntries'> = (node, { request, requestID }, now, out) => {
+export const onAppendEntries: Handler<'appendEntries'> = (
+  node,
+  { request, requestID },
+  now,
+  out,
+) => {
   if (request.term < node.currentTerm) {
     return replyToAppendEntries(node, requestID, { success: false }, out);
   }
@@ -78,14 +83,14 @@ function previousMatches(node: NodeState, request: AppendEntriesRequest): boolea
   const last = lastEntryOf(node);
   const ours = index === last.index ? last.term : termOf(node, index);
   if (ours === undefined) {
-    node.log.warn(
+    node.logger.warn(
       { 'previous-index': index, 'last-index': last.index, error: 'log not found' },
       'failed to get previous log',
     );
     return false;
   }
   if (ours !== remote) {
-    node.log.warn({ ours, remote }, 'previous log term mis-match');
+    node.logger.warn({ ours, remote }, 'previous log term mis-match');
     return false;
   }
   return true;
@@ -106,7 +111,7 @@ function receiveEntries(node: NodeState, request: AppendEntriesRequest, out: Eff
     } else {
       assertCanTruncate(node, entry.index);
       const { lastIndex } = node.terms;
-      node.log.warn({ from: entry.index, to: lastIndex }, 'clearing log suffix');
+      node.logger.warn({ from: entry.index, to: lastIndex }, 'clearing log suffix');
       truncateLog(node, entry.index);
       out.push({ kind: 'replaceTail', from: entry.index, upTo: lastIndex, entries: fresh });
     }

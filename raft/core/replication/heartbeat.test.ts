@@ -10,7 +10,7 @@ import {
   recordingLogger,
   runPosted,
   singleEffect,
-  stepPeerLane,
+  stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { isHeartbeat } from '../../ports/messages.ts';
@@ -39,7 +39,7 @@ function heartbeatInFlight(): HeartbeatFixture {
 }
 
 function fire({ node, peer }: HeartbeatFixture): Effects {
-  return stepPeerLane(node, {
+  return stepPeerLoop(node, {
     kind: 'peerTimer',
     peer,
     timer: 'nextHeartbeat',
@@ -57,7 +57,7 @@ function fail({ node, peer, sent }: HeartbeatFixture): Effects {
     receivedAtMs: 0,
     outcome,
   } as const;
-  return stepPeerLane(node, input);
+  return stepPeerLoop(node, input);
 }
 
 describe('heartbeats', () => {
@@ -110,7 +110,7 @@ describe('heartbeats', () => {
     expect(b.peer.lastContactMs).toBe(50);
   });
 
-  it('steps down via the main lane when a reply has a newer term (S81)', () => {
+  it('steps down via the main loop when a reply has a newer term (S81)', () => {
     const b = heartbeatInFlight();
     const out = heartbeatReplied(b.node, b.sent, { term: 8, success: false });
     expect(out.list).toMatchObject([

@@ -12,7 +12,7 @@ import {
   recordingLogger,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   voters,
 } from '../../../dev/fixtures/core.ts';
 
@@ -23,14 +23,14 @@ function leader() {
   const peer = peerOf(node, 'b');
   peer.heartbeatInFlight = false;
   const before = singleEffect(
-    stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' }),
+    stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' }),
     'sendHeartbeat',
   );
   markAppended(node, 2);
   ackFrom(node, 'b', 2);
   peer.heartbeatInFlight = false;
   const after = singleEffect(
-    stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' }),
+    stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' }),
     'sendHeartbeat',
   );
   return { node, leadership, peer, lines, before, after };

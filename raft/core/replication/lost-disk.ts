@@ -19,7 +19,7 @@ export function detectFollowerDataLoss(
 ): boolean {
   const { matchIndex, server } = peer;
   if (lastLog >= matchIndex || round <= peer.matchRound) return false;
-  node.log.error(
+  node.logger.error(
     { peer: server.id, address: server.address, acknowledged: matchIndex, 'last-index': lastLog },
     'a follower has lost acknowledged entries (disk wiped or rolled back): ' +
       'remove that server from the cluster and add it again',

@@ -9,7 +9,7 @@ import {
   newNode,
   peerOf,
   step,
-  stepPeerLane,
+  stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
 
@@ -38,7 +38,7 @@ it('backs off after sending a snapshot that the follower already had', () => {
     Object.assign(peer, { state: 'snapshot', snapshotIndex: 5, nextIndex: 1, sending: false });
     const outcome = { reply: new InstallSnapshotResponse({ term: 2, success: true }) };
     const sent = { peer, epoch: peer.epoch, round: 1, index: 5, sentAtMs: 0, receivedAtMs: 0 };
-    stepPeerLane(node, { kind: 'snapshotReply', ...sent, outcome });
+    stepPeerLoop(node, { kind: 'snapshotReply', ...sent, outcome });
     return peer.backingOff;
   };
   expect([pausesAfterSnapshot(), pausesAfterSnapshot()]).toEqual([false, true]);
@@ -52,12 +52,12 @@ describe('backoff after an InstallSnapshot timeout', () => {
     const timeOut = (): void => {
       Object.assign(peer, { state: 'snapshot', snapshotIndex: 5, nextIndex: 1, sending: false });
       const outcome = { error: new Error('i/o timeout') };
-      stepPeerLane(node, { kind: 'snapshotReply', ...sent, epoch: peer.epoch, index: 5, outcome });
+      stepPeerLoop(node, { kind: 'snapshotReply', ...sent, epoch: peer.epoch, index: 5, outcome });
     };
     const report = (lastLog: number) => {
       const outcome = { reply: new AppendEntriesResponse({ term: 2, lastLog, success: true }) };
       return effectsOfKind(
-        stepPeerLane(node, { kind: 'heartbeatReply', ...sent, outcome }),
+        stepPeerLoop(node, { kind: 'heartbeatReply', ...sent, outcome }),
         'sendAppend',
       );
     };

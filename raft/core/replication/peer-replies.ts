@@ -6,7 +6,7 @@ import { isFromThisCluster, verifyOutcome } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { maybeSendTimeoutNow } from '../election/leadership-transfer.ts';
 import { resign } from '../election/resign.ts';
-import type { InputOf, PeerRule } from '../handler.ts';
+import type { InputOf, PeerHandler } from '../handler.ts';
 import type { RPCOutcome } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { confirmRound } from '../read/verify-leader.ts';
@@ -38,7 +38,7 @@ function verifyPeerReply<Reply extends WithRPCHeader>(
 }
 
 /** Handles the reply to a heartbeat, and schedules the next one. */
-export const onHeartbeatReply: PeerRule<'heartbeatReply'> = (node, sent, out) => {
+export const onHeartbeatReply: PeerHandler<'heartbeatReply'> = (node, sent, out) => {
   const { peer } = sent;
   const { reply, error } = verifyPeerReply(node, sent);
   peer.heartbeatInFlight = false;
@@ -82,7 +82,7 @@ function heartbeatFailed(node: NodeState, peer: Progress, error: Error, out: Eff
   const capMs = node.config.heartbeatTimeoutMs / 2;
   const waitMs = cappedBackoffMs(FAILURE_WAIT_MS, peer.heartbeatFailures, MAX_FAILURE_SCALE, capMs);
   peer.heartbeatFailures += 1;
-  node.log.error(
+  node.logger.error(
     { peer: peer.server.address, 'backoff time': formatDuration(waitMs), error },
     'failed to heartbeat to',
   );
@@ -98,14 +98,14 @@ function heartbeatFailed(node: NodeState, peer: Progress, error: Error, out: Eff
 }
 
 /** Handles the reply to an AppendEntries request. */
-export const onAppendReply: PeerRule<'appendReply'> = (node, sent, out) => {
+export const onAppendReply: PeerHandler<'appendReply'> = (node, sent, out) => {
   const { peer } = sent;
   const { reply, error } = verifyPeerReply(node, sent);
   const current = peer.epoch === sent.epoch;
   if (current) peer.inFlight -= 1;
   if (reply === undefined) {
     if (!current) return;
-    node.log.error({ peer: formatPeer(peer.server), error }, 'failed to appendEntries to');
+    node.logger.error({ peer: formatPeer(peer.server), error }, 'failed to appendEntries to');
     returnToProbe(peer, out);
     backOff(peer, out);
     return;
@@ -170,7 +170,7 @@ function onAppendRejected(
   peer.nextIndex = Math.max(Math.min(prevIndex, reply.lastLog + 1), 1);
   returnToProbe(peer, out);
   peer.mustSend = true;
-  node.log.warn(
+  node.logger.warn(
     { peer: formatPeer(peer.server), next: peer.nextIndex },
     'appendEntries rejected, sending older logs',
   );
@@ -186,13 +186,13 @@ function knowsOfRemoval(peer: Progress, sentCommitIndex: number): boolean {
 }
 
 /** Handles the reply to a snapshot. */
-export const onSnapshotReply: PeerRule<'snapshotReply'> = (node, sent, out) => {
+export const onSnapshotReply: PeerHandler<'snapshotReply'> = (node, sent, out) => {
   const { peer } = sent;
   const { reply, error } = verifyPeerReply(node, sent);
   if (peer.epoch !== sent.epoch) return;
   peer.state = 'probe';
   if (reply === undefined) {
-    node.log.error({ peer: formatPeer(peer.server), error }, 'failed to send snapshot to');
+    node.logger.error({ peer: formatPeer(peer.server), error }, 'failed to send snapshot to');
     // The follower may have received it, or may still restore it: check before sending it again.
     peer.nextIndex = Math.max(peer.nextIndex, sent.index + 1);
     peer.sendIndex = peer.nextIndex;
@@ -229,11 +229,11 @@ function recordContact(
   peer.lastContactMs = Math.max(peer.lastContactMs, contactMs);
 }
 
-/** Returns true if the peer has a newer term, and asks the main lane to step down. */
+/** Returns true if the peer has a newer term, and asks the main loop to step down. */
 function stepDownIfNewerTerm(node: NodeState, peer: Progress, term: number, out: Effects): boolean {
   const { leadership } = peer;
   if (term <= leadership.term) return false;
-  node.log.error({ peer: formatPeer(peer.server) }, 'peer has newer term, stopping replication');
+  node.logger.error({ peer: formatPeer(peer.server) }, 'peer has newer term, stopping replication');
   resign({ kind: 'newerTerm', leadership, term }, out);
   return true;
 }

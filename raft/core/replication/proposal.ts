@@ -1,7 +1,7 @@
 import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now, Proposal } from '../input.ts';
 import { trackEntries } from '../membership/configuration-entries.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
@@ -9,7 +9,7 @@ import type { Leadership } from '../state-parts.ts';
 import { replicate } from './replication.ts';
 
 /** Appends proposals to the log, or rejects all of them. Go: the `applyCh` case of `leaderLoop`. */
-export const onPropose: Rule<'propose'> = (node, { proposals }, now, out) => {
+export const onPropose: Handler<'propose'> = (node, { proposals }, now, out) => {
   const { leadership } = node;
   if (leadership === null) {
     out.push({ kind: 'reject', proposals, error: ErrNotLeader });

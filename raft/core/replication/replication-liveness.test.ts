@@ -9,7 +9,7 @@ import {
   peerTimersOf,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { ConfigurationChangeCommand } from '../../configuration.ts';
@@ -98,7 +98,7 @@ class ReplicationModel {
   }
 
   step(input: PeerInput): void {
-    this.#perform(stepPeerLane(this.node, input));
+    this.#perform(stepPeerLoop(this.node, input));
   }
 
   fire(timer: PeerTimerName | undefined): void {
@@ -276,11 +276,11 @@ describe('replication liveness', () => {
       receivedAtMs: 0,
     } as const;
     peer.failures = 20;
-    const failed = stepPeerLane(node, { kind: 'sendFailed', peer, epoch: peer.epoch, error });
+    const failed = stepPeerLoop(node, { kind: 'sendFailed', peer, epoch: peer.epoch, error });
     expect(peerTimersOf(failed, peer)).toEqual(['retry=10240']);
-    stepPeerLane(node, { ...heartbeat, outcome: { error } });
+    stepPeerLoop(node, { ...heartbeat, outcome: { error } });
     const reply = new AppendEntriesResponse({ term: leadership.term, success: true });
-    const out = stepPeerLane(node, { ...heartbeat, outcome: { reply } });
+    const out = stepPeerLoop(node, { ...heartbeat, outcome: { reply } });
     expect(singleEffect(out, 'sendAppend')).toMatchObject({ peer, first: 2, last: 2 });
     expect(peerTimersOf(out, peer)).toContain('retry=off');
   });
@@ -297,10 +297,10 @@ describe('replication liveness', () => {
       receivedAtMs: 0,
     } as const;
     peer.failures = 20;
-    stepPeerLane(node, { ...heartbeat, outcome: { error } });
+    stepPeerLoop(node, { ...heartbeat, outcome: { error } });
     const reply = new AppendEntriesResponse({ term: leadership.term, success: true });
-    stepPeerLane(node, { ...heartbeat, outcome: { reply } });
-    const failed = stepPeerLane(node, { kind: 'sendFailed', peer, epoch: peer.epoch, error });
+    stepPeerLoop(node, { ...heartbeat, outcome: { reply } });
+    const failed = stepPeerLoop(node, { kind: 'sendFailed', peer, epoch: peer.epoch, error });
     expect(peerTimersOf(failed, peer)).toEqual(['retry=10']);
   });
 });

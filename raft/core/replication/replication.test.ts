@@ -15,7 +15,7 @@ import {
   runPosted,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { EffectOf, Effects } from '../effect.ts';
@@ -90,8 +90,8 @@ describe('replication in probe state', () => {
     const { node, peer } = pipelining();
     const asked = requestTo(propose(node, 3), peer);
     const { epoch } = asked;
-    stepPeerLane(node, { kind: 'appendSent', peer, epoch, count: 2 });
-    const out = stepPeerLane(node, { kind: 'senderReady', peer, epoch });
+    stepPeerLoop(node, { kind: 'appendSent', peer, epoch, count: 2 });
+    const out = stepPeerLoop(node, { kind: 'senderReady', peer, epoch });
     expect(requestTo(out, peer)).toMatchObject({ prevIndex: 4, first: 5, last: 5 });
   });
 });
@@ -146,7 +146,7 @@ describe('replication after a rejection', () => {
 });
 
 describe('an AppendEntries reply with a newer term', () => {
-  it('makes the leader step down via the main lane, even if the reply is stale (S74)', () => {
+  it('makes the leader step down via the main loop, even if the reply is stale (S74)', () => {
     for (const stale of [{}, { epoch: -1 }]) {
       const { node, leadership, first } = leader();
       const input = { kind: 'newerTerm', leadership, term: 7 };
@@ -163,13 +163,13 @@ describe('replication to an unreachable peer', () => {
     const { peer, epoch, round, prevIndex } = request;
     const input = { kind: 'appendReply', peer, epoch, round, prevIndex } as const;
     const more = { count: 1, commitIndex: 0, sentAtMs: 90, receivedAtMs: 90, outcome: lost };
-    return stepPeerLane(node, { ...input, ...more });
+    return stepPeerLoop(node, { ...input, ...more });
   }
 
   function retried(node: NodeState, peer: Progress, out: Effects): EffectOf<'sendAppend'> {
     expect(out.list.filter(({ kind }) => kind !== 'closePipeline')).toEqual([]);
     expect(out.timers.some((timer) => 'peer' in timer)).toBe(true);
-    return requestTo(stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'retry' }), peer);
+    return requestTo(stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'retry' }), peer);
   }
 
   it('retries with exponential backoff capped at about ten seconds (S52, S73)', () => {
@@ -196,7 +196,7 @@ describe('replication to an unreachable peer', () => {
       peer,
     );
     const commit = { kind: 'peerTimer', peer, timer: 'commit' } as const;
-    expect(stepPeerLane(node, commit).list).toEqual([]);
+    expect(stepPeerLoop(node, commit).list).toEqual([]);
   });
 
   it('resumes after the last acknowledged entry when the pipeline fails (S82)', () => {
@@ -219,10 +219,10 @@ describe('replication to an unreachable peer', () => {
     const { node, peer } = pipelining();
     const request = requestTo(propose(node), peer);
     const failed = { kind: 'sendFailed', peer, epoch: 0, error: lost.error } as const;
-    const out = stepPeerLane(node, failed);
+    const out = stepPeerLoop(node, failed);
     expect(peerTimersOf(out, peer)).toEqual(['retry=10']);
     expect(retried(node, peer, out)).toMatchObject({ first: request.first, epoch: 1 });
-    expect(stepPeerLane(node, failed)).toMatchObject({ list: [], timers: [] });
+    expect(stepPeerLoop(node, failed)).toMatchObject({ list: [], timers: [] });
   });
 });
 
@@ -236,10 +236,10 @@ describe('replication flow control', () => {
     const out = completeSend(node, one);
     expect(requestTo(out, peer)).toMatchObject({ first: 4, last: 5 });
     const stale = { peer, epoch: -1 };
-    stepPeerLane(node, { kind: 'appendSent', ...stale, count: 9 });
+    stepPeerLoop(node, { kind: 'appendSent', ...stale, count: 9 });
     expect(peer).toMatchObject({ inFlight: 1, sendIndex: 4, sending: true });
-    expect(stepPeerLane(node, { kind: 'senderReady', ...stale }).list).toEqual([]);
-    expect(stepPeerLane(node, { kind: 'entriesUnavailable', ...stale }).list).toEqual([]);
+    expect(stepPeerLoop(node, { kind: 'senderReady', ...stale }).list).toEqual([]);
+    expect(stepPeerLoop(node, { kind: 'entriesUnavailable', ...stale }).list).toEqual([]);
   });
 
   it('never exceeds maxInFlight', () => {
@@ -252,7 +252,7 @@ describe('replication flow control', () => {
 
   it('sends one request at a time if the transport cannot pipeline (S84)', () => {
     const { node, peer } = pipelining();
-    stepPeerLane(node, { kind: 'pipelineUnsupported', peer });
+    stepPeerLoop(node, { kind: 'pipelineUnsupported', peer });
     const one = requestTo(propose(node), peer);
     expect(one.pipelined).toBe(false);
     completeSend(node, one);
@@ -277,11 +277,11 @@ describe('replication to a caught-up peer', () => {
     node.commitIndex = 2;
     node.lastApplied = 2;
     const fire = { kind: 'peerTimer', peer, timer: 'commit' } as const;
-    const out = stepPeerLane(node, fire);
+    const out = stepPeerLoop(node, fire);
     expect(requestTo(out, peer)).toMatchObject({ prevIndex: 2, first: 3, last: 2, commitIndex: 2 });
     expect(peerTimersOf(out, peer).at(-1)).toBe('commit=50');
     completeSend(node, requestTo(out, peer));
-    const again = stepPeerLane(node, fire);
+    const again = stepPeerLoop(node, fire);
     // As in Go, the next one does not wait for the reply.
     expect(requestTo(again, peer)).toMatchObject({ first: 3, last: 2, pipelined: true });
     completeSend(node, requestTo(again, peer));
@@ -305,7 +305,7 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     const { peer, epoch, round } = effect;
     const reply = new InstallSnapshotResponse({ term: 2, success: true, ...fields });
     const input = { kind: 'snapshotReply', peer, epoch, round, index } as const;
-    return stepPeerLane(node, { ...input, sentAtMs: 33, receivedAtMs: 33, outcome: { reply } });
+    return stepPeerLoop(node, { ...input, sentAtMs: 33, receivedAtMs: 33, outcome: { reply } });
   }
 
   it('sends the snapshot and pauses log replication (S79)', () => {
@@ -314,7 +314,7 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     expect(peer.state).toBe('snapshot');
     expect(effectsOfKind(propose(node), 'sendAppend').map((e) => e.peer)).not.toContain(peer);
     const fire = { kind: 'peerTimer', peer, timer: 'commit' } as const;
-    expect(stepPeerLane(node, fire).list).toEqual([]);
+    expect(stepPeerLoop(node, fire).list).toEqual([]);
   });
 
   it('continues with the entries after the snapshot (S77, S79)', () => {
@@ -337,7 +337,7 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     const out = replied(node, effect, { success: false });
     expect([out.list, peerTimersOf(out, peer)]).toEqual([[], ['retry=10']]);
     const retry = { kind: 'peerTimer', peer, timer: 'retry' } as const;
-    expect(kindsOf(stepPeerLane(node, retry))).toEqual(['sendSnapshot']);
+    expect(kindsOf(stepPeerLoop(node, retry))).toEqual(['sendSnapshot']);
   });
 
   it('backs off when the snapshot RPC fails (S79)', () => {
@@ -345,7 +345,7 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     const { epoch, round } = effect;
     const input = { kind: 'snapshotReply', peer, epoch, round, index: 5 } as const;
     const outcome = { error: new Error('unreachable') };
-    const out = stepPeerLane(node, { ...input, sentAtMs: 33, receivedAtMs: 33, outcome });
+    const out = stepPeerLoop(node, { ...input, sentAtMs: 33, receivedAtMs: 33, outcome });
     expect([out.list, peerTimersOf(out, peer)]).toEqual([[], ['retry=10']]);
     expect(peer.lastContactMs).toBe(0);
     expect(lines.at(-1)).toBe('error: failed to send snapshot to');
@@ -362,7 +362,7 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
   it('falls back to a snapshot if entries are compacted just before sending (S77)', () => {
     const { node, peer, first } = leader();
     const gone = { kind: 'entriesUnavailable', peer, epoch: first.epoch } as const;
-    const out = stepPeerLane(node, gone);
+    const out = stepPeerLoop(node, gone);
     expect(out.list).toMatchObject([{ kind: 'sendSnapshot', peer, epoch: 1 }]);
   });
 
@@ -377,17 +377,17 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
 });
 
 describe('advancing the commit index', () => {
-  it('notifies the main lane once an entry is durable on a majority', () => {
+  it('notifies the main loop once an entry is durable on a majority', () => {
     const { node, leadership, first } = leader();
     expect(appendReplied(node, first, {}).list).toEqual([]);
-    const out = stepPeerLane(node, { kind: 'appended', leadership, index: 2 });
+    const out = stepPeerLoop(node, { kind: 'appended', leadership, index: 2 });
     expect(out.list).toEqual([{ kind: 'post', input: { kind: 'commitAdvanced', leadership } }]);
     expect(node.commitIndex).toBe(0);
   });
 
   it('does not count a reply to an empty request (S87)', () => {
     const { node, leadership, peer, first } = leader();
-    stepPeerLane(node, { kind: 'appended', leadership, index: 2 });
+    stepPeerLoop(node, { kind: 'appended', leadership, index: 2 });
     appendReplied(node, { ...first, last: first.first - 1 }, {});
     expect(leadership.commitment.matchIndexOf('b')).toBe(0);
     expect(peer.matchIndex).toBe(0);
@@ -401,10 +401,10 @@ describe('a node that is not the leader', () => {
     node.leadership = null;
     const before = { ...peer };
     for (const timer of ['nextHeartbeat', 'commit', 'retry'] as const) {
-      const out = stepPeerLane(node, { kind: 'peerTimer', peer, timer });
+      const out = stepPeerLoop(node, { kind: 'peerTimer', peer, timer });
       expect([out.list, out.timers]).toEqual([[], []]);
     }
-    stepPeerLane(node, { kind: 'appendSent', peer, epoch: 0, count: 1 });
+    stepPeerLoop(node, { kind: 'appendSent', peer, epoch: 0, count: 1 });
     expect(peer).toEqual(before);
   });
 });

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../../internal/time/backoff.ts';
 import type { Effects } from '../effect.ts';
-import type { PeerRule } from '../handler.ts';
+import type { PeerHandler } from '../handler.ts';
 import { lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { Leadership, Progress } from '../state-parts.ts';
 import { FAILURE_WAIT_MS, MAX_FAILURE_SCALE, randomTimeoutMs } from '../timers.ts';
@@ -156,21 +156,21 @@ export function resetBackoff(node: NodeState, peer: Progress, out: Effects): voi
 }
 
 /** A request with `count` entries was given to the transport. */
-export const onAppendSent: PeerRule<'appendSent'> = (_node, { peer, epoch, count }) => {
+export const onAppendSent: PeerHandler<'appendSent'> = (_node, { peer, epoch, count }) => {
   if (peer.epoch !== epoch) return;
   peer.inFlight += 1;
   peer.sendIndex += count;
 };
 
 /** The transport can take another request. */
-export const onSenderReady: PeerRule<'senderReady'> = (node, { peer, epoch }, out) => {
+export const onSenderReady: PeerHandler<'senderReady'> = (node, { peer, epoch }, out) => {
   if (peer.epoch !== epoch) return;
   peer.sending = false;
   replicate(node, peer, out);
 };
 
 /** Falls back to a snapshot when the entries were compacted before they could be read. */
-export const onEntriesUnavailable: PeerRule<'entriesUnavailable'> = (
+export const onEntriesUnavailable: PeerHandler<'entriesUnavailable'> = (
   node,
   { peer, epoch },
   out,
@@ -180,7 +180,7 @@ export const onEntriesUnavailable: PeerRule<'entriesUnavailable'> = (
 };
 
 /** The request could not be sent; the sender has logged why. */
-export const onSendFailed: PeerRule<'sendFailed'> = (_node, { peer, epoch }, out) => {
+export const onSendFailed: PeerHandler<'sendFailed'> = (_node, { peer, epoch }, out) => {
   if (peer.epoch !== epoch) return;
   returnToProbe(peer, out);
   backOff(peer, out);

@@ -9,7 +9,7 @@ import {
   peerOf,
   recordingLogger,
   step,
-  stepPeerLane,
+  stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { NodeState } from '../node-state.ts';
@@ -102,7 +102,7 @@ describe('log compaction after a local snapshot', () => {
       expect(node).toMatchObject({ snapshotIndex: 8, terms: { firstIndex: 6 } });
       const reply = new InstallSnapshotResponse({ term: 2, success: true });
       const sent = { peer, epoch: peer.epoch, round: 1, sentAtMs: 0, receivedAtMs: 0, index: 5 };
-      const out = stepPeerLane(node, { kind: 'snapshotReply', ...sent, outcome: { reply } });
+      const out = stepPeerLoop(node, { kind: 'snapshotReply', ...sent, outcome: { reply } });
       expect(effectsOfKind(out, 'sendAppend')).toMatchObject([
         { prevIndex: 5, prevTerm: 1, first: 6 },
       ]);

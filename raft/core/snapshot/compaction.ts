@@ -1,4 +1,4 @@
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 
@@ -31,7 +31,7 @@ function neededByFollowers(node: NodeState, now: Now): number {
  * moves the index back). The newer one may end at a lower index, in a later term, if the leader has
  * replaced a user restore that was never committed. Go: `compactLogs`.
  */
-export const onSnapshotTaken: Rule<'snapshotTaken'> = (node, taken, now, out) => {
+export const onSnapshotTaken: Handler<'snapshotTaken'> = (node, taken, now, out) => {
   const { index, term, durableIndex, retainableFrom } = taken;
   if (index < node.snapshotIndex || term < node.snapshotTerm) return;
   // Keeps the previous snapshot's term: a follower that just installed it continues from there.
@@ -43,16 +43,21 @@ export const onSnapshotTaken: Rule<'snapshotTaken'> = (node, taken, now, out) =>
   const upTo = Math.min(index, lastDurable - node.config.trailingLogs, needed - 1);
   const { firstIndex } = node.terms;
   if (firstIndex === 0 || upTo < firstIndex) {
-    node.log.info({}, 'no logs to truncate');
+    node.logger.info({}, 'no logs to truncate');
     return;
   }
-  node.log.info({ from: firstIndex, to: upTo }, 'compacting logs');
+  node.logger.info({ from: firstIndex, to: upTo }, 'compacting logs');
   node.terms.compactUpTo(upTo);
   out.push({ kind: 'compactLog', upTo });
 };
 
 /** The metadata of a new snapshot: the committed configuration and the cluster ID. */
-export const onSnapshotConfiguration: Rule<'snapshotConfiguration'> = (node, input, _now, out) => {
+export const onSnapshotConfiguration: Handler<'snapshotConfiguration'> = (
+  node,
+  input,
+  _now,
+  out,
+) => {
   const { requestID } = input;
   const { clusterID, configurations } = node;
   const { committed: configuration, committedIndex: configurationIndex } = configurations;

@@ -7,7 +7,7 @@ import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import { adoptClusterID, commitClusterID } from '../admit/cluster-id.ts';
 import { isNewerThanSnapshot } from '../admit/committed-entries.ts';
 import type { Effects } from '../effect.ts';
-import type { Rule } from '../handler.ts';
+import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
 import type { NodeState } from '../node-state.ts';
@@ -44,17 +44,17 @@ function decodeSnapshotConfiguration(
 }
 
 /**
- * InstallSnapshot receiver (§7, figure 13). The main lane handles nothing else until the reply: no
+ * InstallSnapshot receiver (§7, figure 13). The main loop handles nothing else until the reply: no
  * entry may be appended to a log that is about to be replaced.
  */
-export const onInstallSnapshot: Rule<'installSnapshot'> = (
+export const onInstallSnapshot: Handler<'installSnapshot'> = (
   node,
   { request, requestID },
   now,
   out,
 ) => {
   if (request.term < node.currentTerm) {
-    node.log.info(
+    node.logger.info(
       { 'request-term': request.term, 'current-term': node.currentTerm },
       'ignoring installSnapshot request with older term than current term',
     );
@@ -102,7 +102,7 @@ function receive(
  * Completes an installation. On success, the FSM has restored the snapshot and it is the newest in
  * the store. On failure, nothing has changed.
  */
-export const onSnapshotReceived: Rule<'snapshotReceived'> = (node, { error }, now, out) => {
+export const onSnapshotReceived: Handler<'snapshotReceived'> = (node, { error }, now, out) => {
   const { installation } = node;
   if (installation === null) return;
   node.installation = null;
@@ -146,7 +146,7 @@ function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effe
   }
   if (clusterID !== '') adoptClusterID(node, clusterID, out);
   commitClusterID(node, out);
-  node.log.info({}, 'Installed remote snapshot');
+  node.logger.info({}, 'Installed remote snapshot');
   node.lastContactMs = now.ms;
   replyToInstallSnapshot(node, requestID, true, out);
 }

@@ -16,7 +16,7 @@ import {
   runPosted,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { ConfigurationChangeCommand } from '../../configuration.ts';
@@ -310,6 +310,6 @@ it('completes a user restore in a single-voter cluster', () => {
   expect(lines.join('\n')).toContain('restored user snapshot');
   const leadership = leadershipOf(node);
   expect(
-    effectsOfKind(stepPeerLane(node, { kind: 'appended', leadership, index: 52 }), 'post'),
+    effectsOfKind(stepPeerLoop(node, { kind: 'appended', leadership, index: 52 }), 'post'),
   ).toHaveLength(1);
 });

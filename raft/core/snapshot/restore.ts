@@ -9,7 +9,7 @@ import {
 import { LogType } from '../../ports/log.ts';
 import { SnapshotVersionMax, SnapshotVersionMin } from '../../ports/snapshot.ts';
 import type { Effects } from '../effect.ts';
-import type { PeerRule, Rule } from '../handler.ts';
+import type { Handler, PeerHandler } from '../handler.ts';
 import type { RestoredMeta } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
@@ -42,7 +42,7 @@ function restoreError(node: NodeState, { version }: RestoredMeta): Error | null 
  * the runtime copies the snapshot, the node can still vote, commit and step down, but appends
  * nothing because the next index is reserved. Go: `restoreUserSnapshot`.
  */
-export const onRestore: Rule<'restore'> = (node, { meta, requestID }, _now, out) => {
+export const onRestore: Handler<'restore'> = (node, { meta, requestID }, _now, out) => {
   const error = restoreError(node, meta);
   const { leadership, configurations } = node;
   if (leadership === null || error !== null) return out.fail(requestID, error ?? ErrNotLeader);
@@ -77,10 +77,10 @@ export function abandonRestore(leadership: Leadership, error: Error, out: Effect
 
 /**
  * Announces the restore and confirms leadership with a quorum (rule 10). This runs once before the
- * FSM restores the snapshot, and again before the snapshot is stored. It is a peer-lane handler
- * because the main lane is blocked during the second check.
+ * FSM restores the snapshot, and again before the snapshot is stored. It is a peer-loop handler
+ * because the main loop is blocked during the second check.
  */
-export const onVerifyRestore: PeerRule<'verifyRestore'> = (node, input, out) => {
+export const onVerifyRestore: PeerHandler<'verifyRestore'> = (node, input, out) => {
   const { leadership, restoreID, requestID } = input;
   if (leadership.restore?.requestID !== restoreID) return out.fail(requestID, ErrLeadershipLost);
   leadership.restore.verifyID = requestID;
@@ -89,9 +89,14 @@ export const onVerifyRestore: PeerRule<'verifyRestore'> = (node, input, out) => 
 
 /**
  * Handles the result of copying the snapshot and then confirming leadership with a quorum. From
- * here until the no-op is appended, the main lane handles nothing else.
+ * here until the no-op is appended, the main loop handles nothing else.
  */
-export const onRestoreWritten: Rule<'restoreWritten'> = (node, { requestID, error }, _now, out) => {
+export const onRestoreWritten: Handler<'restoreWritten'> = (
+  node,
+  { requestID, error },
+  _now,
+  out,
+) => {
   const { leadership } = node;
   if (leadership?.restore?.requestID !== requestID) return;
   if (error !== null) return abandonRestore(leadership, error, out);
@@ -113,7 +118,7 @@ export const onRestoreWritten: Rule<'restoreWritten'> = (node, { requestID, erro
  * snapshot, so the old log is deleted. The skipped index has no entry, which forces every follower
  * to install the snapshot. The restore is committed only when the following no-op commits.
  */
-export const onRestoreStored: Rule<'restoreStored'> = (node, { error }, now, out) => {
+export const onRestoreStored: Handler<'restoreStored'> = (node, { error }, now, out) => {
   const { leadership } = node;
   if (leadership === null || leadership.restore === null) return;
   const { requestID, index } = leadership.restore;
@@ -125,7 +130,7 @@ export const onRestoreStored: Rule<'restoreStored'> = (node, { error }, now, out
   node.lastApplied = index;
   dropLog(node, out);
   leadership.reads.deferAll();
-  node.log.info({ index }, 'restored user snapshot');
+  node.logger.info({ index }, 'restored user snapshot');
   const noop = { type: LogType.LogNoop, data: null, extensions: null };
   const noopIndex = dispatch(node, leadership, [noop], now, out);
   leadership.restoreGrace = { noopIndex, deadlineMs: now.ms + node.config.restoreGraceMs };

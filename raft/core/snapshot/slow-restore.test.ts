@@ -12,7 +12,7 @@ import {
   peerOf,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { ErrLeadershipLost } from '../../errors.ts';
 import { AppendEntriesResponse, RequestPreVoteRequest } from '../../ports/messages.ts';
@@ -35,7 +35,7 @@ function copyingLeader(): NodeState {
 
 function verify(node: NodeState, restoreID = RESTORE_ID): Effects {
   const leadership = leadershipOf(node);
-  return stepPeerLane(node, { kind: 'verifyRestore', leadership, restoreID, requestID: VERIFY_ID });
+  return stepPeerLoop(node, { kind: 'verifyRestore', leadership, restoreID, requestID: VERIFY_ID });
 }
 
 function firstHeartbeat(out: Effects): EffectOf<'sendHeartbeat'> {
@@ -45,7 +45,7 @@ function firstHeartbeat(out: Effects): EffectOf<'sendHeartbeat'> {
 /** Sends and acknowledges one heartbeat, and returns its flag. */
 function nextFlag(node: NodeState): boolean | undefined {
   const peer = peerOf(node, 'b');
-  const out = stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' });
+  const out = stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' });
   const sent = firstHeartbeat(out);
   heartbeatReplied(node, sent);
   return sent.request.restoring;
@@ -94,12 +94,12 @@ describe('a leader that restores a backup', () => {
     const reply = new AppendEntriesResponse({ term: 2, lastLog: 2, success: true });
     const sent = { peer, round, epoch: peer.epoch, prevIndex: 2, count: 0, commitIndex: 2 };
     const result = { sentAtMs: 0, receivedAtMs: 0, outcome: { reply } };
-    stepPeerLane(node, { kind: 'appendSent', peer, epoch: peer.epoch, count: 0 });
-    const out = stepPeerLane(node, { kind: 'appendReply', ...sent, ...result });
+    stepPeerLoop(node, { kind: 'appendSent', peer, epoch: peer.epoch, count: 0 });
+    const out = stepPeerLoop(node, { kind: 'appendReply', ...sent, ...result });
     expect(effectsOfKind(out, 'settle')).toEqual([]);
   });
 
-  it('fails the quorum check on a newer term, without waiting for the main lane', () => {
+  it('fails the quorum check on a newer term, without waiting for the main loop', () => {
     const node = copyingLeader();
     written(node);
     const out = heartbeatReplied(node, firstHeartbeat(verify(node)), { term: 3, success: false });

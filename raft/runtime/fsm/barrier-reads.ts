@@ -99,14 +99,16 @@ export class BarrierReads {
   }
 
   async #snapshot(): Promise<SnapshotStream> {
-    const { parts, stopSignal } = this.#context;
-    return new SnapshotStream(await snapshotLiveFSM(parts.fsm, stopSignal));
+    const { dependencies, stopSignal } = this.#context;
+    return new SnapshotStream(await snapshotLiveFSM(dependencies.fsm, stopSignal));
   }
 
   async *#partsOf(taken: Promise<SnapshotStream>, reader: BarrierReader): StateParts {
-    const { parts, clock } = this.#context;
+    const { dependencies, clock } = this.#context;
     const chunks = (await taken).chunks();
-    const state: StateParts = isItemized(parts.fsm) ? parts.fsm.stateItemsIn(chunks) : chunks;
+    const state: StateParts = isItemized(dependencies.fsm)
+      ? dependencies.fsm.stateItemsIn(chunks)
+      : chunks;
     for await (const part of timeSliced(state, clock)) {
       if (this.#reader !== reader) throw ErrRaftShutdown;
       yield part;

@@ -21,11 +21,11 @@ const { LogCommand, LogConfiguration } = LogType;
  */
 export class EntryApplier {
   readonly #skipped: SkippedEntries;
-  readonly #log: Logger;
+  readonly #logger: Logger;
 
-  constructor(skipEntries: readonly string[], log: Logger) {
-    this.#skipped = new SkippedEntries(skipEntries, log);
-    this.#log = log;
+  constructor(skipEntries: readonly string[], logger: Logger) {
+    this.#skipped = new SkippedEntries(skipEntries, logger);
+    this.#logger = logger;
   }
 
   /** Returns the entries that a `BatchingFSM` receives. */
@@ -41,7 +41,7 @@ export class EntryApplier {
       const responses = fsm.applyBatch(SHARES_ENTRIES in fsm ? batch : batch.map(copyLog));
       return isPromiseLike(responses) ? this.#wrapRejection(batch, responses) : responses;
     } catch (thrown) {
-      throw reportApplyFailure(batch, thrown, this.#log);
+      throw reportApplyFailure(batch, thrown, this.#logger);
     }
   }
 
@@ -51,7 +51,7 @@ export class EntryApplier {
       const response = this.#dispatch(fsm, log);
       return isPromiseLike(response) ? this.#wrapRejection([log], response) : response;
     } catch (thrown) {
-      throw reportApplyFailure([log], thrown, this.#log);
+      throw reportApplyFailure([log], thrown, this.#logger);
     }
   }
 
@@ -77,7 +77,7 @@ export class EntryApplier {
 
   #wrapRejection<T>(logs: readonly Log[], pending: PromiseLike<T>): Promise<T> {
     return Promise.resolve(pending).catch((thrown: unknown) => {
-      throw reportApplyFailure(logs, thrown, this.#log);
+      throw reportApplyFailure(logs, thrown, this.#logger);
     });
   }
 }

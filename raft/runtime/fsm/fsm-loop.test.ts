@@ -248,7 +248,7 @@ describe('FsmLoop with an unknown entry type', () => {
 });
 
 describe('FsmLoop backpressure', () => {
-  it('blocks the main lane while more than 128 batches are queued (S2, S65)', async () => {
+  it('blocks the main loop while more than 128 batches are queued (S2, S65)', async () => {
     const { loop, fsm } = listSetUp({ count: 200, maxBatch: 1 });
     const gate = new Gate();
     fsm.onApply = gate.pass;

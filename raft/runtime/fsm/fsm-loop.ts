@@ -109,7 +109,7 @@ export class FsmLoop {
   readonly #onProgress: () => void;
   readonly #fsm: FSM;
   readonly #maxBatch: number;
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #telemetry: Telemetry;
   readonly #applier: EntryApplier;
   #epoch: StateEpoch;
@@ -143,14 +143,14 @@ export class FsmLoop {
     onProgress: () => void,
     restored: SnapshotIdentity | null = null,
   ) {
-    const { node, parts, telemetry } = context;
+    const { node, dependencies, telemetry } = context;
     this.#context = context;
-    this.#readAhead = new ReadAhead(context.entries, parts.limits);
+    this.#readAhead = new ReadAhead(context.entries, dependencies.limits);
     this.#onProgress = onProgress;
-    this.#fsm = parts.fsm;
+    this.#fsm = dependencies.fsm;
     this.barrierReads = new BarrierReads(context);
-    this.#maxBatch = parts.config.maxAppendEntries;
-    this.#log = node.log;
+    this.#maxBatch = dependencies.config.maxAppendEntries;
+    this.#logger = node.logger;
     this.#telemetry = telemetry;
     this.#enqueued = node.lastApplied;
     this.#finished = node.snapshotIndex;
@@ -161,7 +161,7 @@ export class FsmLoop {
       this.#lastTerm = node.snapshotTerm;
     }
     this.#epoch = new StateEpoch(restored);
-    this.#applier = new EntryApplier(parts.config.skipEntries ?? [], node.log);
+    this.#applier = new EntryApplier(dependencies.config.skipEntries ?? [], node.logger);
     this.#telemetry.fsmThreadSaturation?.sleeping();
     if (this.#finished < this.#enqueued) this.#start();
   }
@@ -186,7 +186,7 @@ export class FsmLoop {
     assert(upTo > this.#enqueued, () => `enqueued up to ${this.#enqueued} already, got ${upTo}`);
     this.#enqueued = upTo;
     this.#start();
-    const due = upTo - this.#context.parts.limits.fsmBatches * this.#maxBatch;
+    const due = upTo - this.#context.dependencies.limits.fsmBatches * this.#maxBatch;
     // Startup replay exerts no backpressure: the node must still vote and accept entries.
     if (due <= Math.max(this.#finished, this.#replayedTo)) return undefined;
     return this.untilFinished(due);
@@ -209,7 +209,13 @@ export class FsmLoop {
     const after = this.#enqueued > this.#replayedTo ? this.#enqueued : 0;
     const replace = async (): Promise<void> => {
       const { clock, telemetry, stopSignal } = this.#context;
-      const sources = { fsm: this.#fsm, log: this.#log, clock, telemetry, signal: stopSignal };
+      const sources = {
+        fsm: this.#fsm,
+        logger: this.#logger,
+        clock,
+        telemetry,
+        signal: stopSignal,
+      };
       this.#isRestoring = true;
       this.#epoch.end(new RaftError('ERR_SNAPSHOT_CANCELLED', CANCELLED_BY_RESTORE));
       const opened = await open();
@@ -238,7 +244,7 @@ export class FsmLoop {
   takeSnapshot(): Promise<CapturedState> {
     const { durable, fail, node, stopSignal } = this.#context;
     return this.capture(
-      () => durable?.checkpoint(fail) ?? snapshotLiveFSM(this.#fsm, stopSignal, node.log),
+      () => durable?.checkpoint(fail) ?? snapshotLiveFSM(this.#fsm, stopSignal, node.logger),
     );
   }
 
@@ -341,7 +347,7 @@ export class FsmLoop {
     const writing = this.#context.durable && this.#context.untilSynced(last);
     // Keep the batch's end fixed, or each new entry would force another wait.
     if (writing) return writing.then(() => this.#applyBatch(last));
-    const { fsmBatchBytes } = this.#context.parts.limits;
+    const { fsmBatchBytes } = this.#context.dependencies.limits;
     const logs = this.#readAhead.read(first, last, this.#enqueued, fsmBatchBytes);
     if (!isPromiseLike(logs)) return this.#apply(logs);
     return Promise.resolve(logs).then((read) => this.#apply(read));

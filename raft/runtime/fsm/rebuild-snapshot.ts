@@ -80,5 +80,5 @@ async function restoreBase(
         'return a promise that resolves once the whole snapshot has been restored',
     );
   }
-  await restoreFsm({ fsm: { restore }, log: silentLogger, clock, signal }, base);
+  await restoreFsm({ fsm: { restore }, logger: silentLogger, clock, signal }, base);
 }

@@ -95,11 +95,14 @@ async function readTermsFromSnapshot(
 export async function readTermsAtStartup(
   logs: LogStore,
   snapshot: SnapshotEnd | null,
-  log: Logger,
+  logger: Logger,
 ): Promise<TermIndex> {
   const { terms, corruption } = await readIntactTerms(logs, snapshot);
   if (corruption === null) return terms;
-  log.error({ error: corruption }, 'log is corrupt, deleting the entries that the snapshot covers');
+  logger.error(
+    { error: corruption },
+    'log is corrupt, deleting the entries that the snapshot covers',
+  );
   const last = terms.lastIndex > 0 ? terms.firstIndex - 1 : await logs.lastIndex();
   await logs.deleteRange(await logs.firstIndex(), last);
   return terms;

@@ -61,11 +61,11 @@ export class StoreWriter {
   #idleWaiters: (() => void)[] = [];
 
   constructor(context: NodeContext) {
-    const { node, parts, clock } = context;
+    const { node, dependencies, clock } = context;
     this.#context = context;
     this.watchdog = new Watchdog(
       clock,
-      diskTimeoutMs(parts.config),
+      diskTimeoutMs(dependencies.config),
       (watched, ageMs) => {
         this.#fail(
           storeTimeoutError(watched.what, ageMs),
@@ -102,7 +102,7 @@ export class StoreWriter {
       return newest.done.promise;
     }
     const all = [...entries];
-    return this.#enqueue('append', () => this.#context.parts.logs.storeLogs(all), all);
+    return this.#enqueue('append', () => this.#context.dependencies.logs.storeLogs(all), all);
   }
 
   /**
@@ -110,7 +110,7 @@ export class StoreWriter {
    * it.
    */
   replaceTail(from: number, lastIndex: number, entries: readonly Log[]): Promise<void> {
-    const { logs, limits } = this.#context.parts;
+    const { logs, limits } = this.#context.dependencies;
     const last = entries.at(-1)?.index ?? from - 1;
     return this.#enqueue('replaceTail', async () => {
       this.#durableIndex = Math.min(this.#durableIndex, from - 1);
@@ -132,7 +132,7 @@ export class StoreWriter {
    * written first, and a vote is ignored until its own term is written.
    */
   persistHardState(term: number, vote: Vote | null): Promise<void> {
-    const { stable } = this.#context.parts;
+    const { stable } = this.#context.dependencies;
     return this.#enqueue('persistHardState', async () => {
       if (isAtomicStable(stable)) {
         await stable.setMany([
@@ -157,7 +157,7 @@ export class StoreWriter {
 
   /** Saves the ID of this server's cluster. */
   persistClusterID(clusterID: ClusterID, serverID: ServerID): Promise<void> {
-    const { stable } = this.#context.parts;
+    const { stable } = this.#context.dependencies;
     return this.#enqueue('persistClusterID', () =>
       writeRecord(stable, IDENTITY, { clusterID, serverID }),
     );
@@ -165,19 +165,19 @@ export class StoreWriter {
 
   /** Saves the list of removed servers. */
   persistFormerMembers(list: readonly FormerMember[]): Promise<void> {
-    const { stable } = this.#context.parts;
+    const { stable } = this.#context.dependencies;
     return this.#enqueue('persistFormerMembers', () => writeRecord(stable, FORMER_MEMBERS, list));
   }
 
   /** Saves the index that this server must reach before it may campaign. */
   persistCampaignIndex(index: number): Promise<void> {
-    const { stable } = this.#context.parts;
+    const { stable } = this.#context.dependencies;
     return this.#enqueue('persistCatchUpIndex', () => writeRecord(stable, CAMPAIGN_INDEX, index));
   }
 
   /** Saves the marker that lets startup detect an interrupted restore. */
   persistRestoring(mark: RestoreMark): Promise<void> {
-    const { stable } = this.#context.parts;
+    const { stable } = this.#context.dependencies;
     return this.#enqueue('persistRestoring', () => writeRecord(stable, RESTORING, mark));
   }
 
@@ -188,18 +188,18 @@ export class StoreWriter {
     const { snapshotIndex: index, snapshotTerm: term } = this.#context.node;
     if (index === this.#neededSnapshot.index && term === this.#neededSnapshot.term) return;
     this.#neededSnapshot = { index, term };
-    await writeRecord(this.#context.parts.stable, NEEDED_SNAPSHOT, this.#neededSnapshot);
+    await writeRecord(this.#context.dependencies.stable, NEEDED_SNAPSHOT, this.#neededSnapshot);
     if (this.#failure !== null) throw this.#failure;
   }
 
   /** Deletes the whole log. */
   dropLog(): Promise<void> {
-    const { parts, telemetry } = this.#context;
+    const { dependencies, telemetry } = this.#context;
     return this.#enqueue('dropLog', async () => {
       const startMs = telemetry.nowMs();
       this.#compactTo = 0;
       await this.#persistNeededSnapshot();
-      await this.#deleteTail(await parts.logs.firstIndex());
+      await this.#deleteTail(await dependencies.logs.firstIndex());
       this.#durableIndex = 0;
       telemetry.measureSince('raft.removeOldLogs', startMs);
     });
@@ -211,7 +211,7 @@ export class StoreWriter {
    * disk.
    */
   async #deleteTail(from: number): Promise<void> {
-    const { logs, limits } = this.#context.parts;
+    const { logs, limits } = this.#context.dependencies;
     for (let last = await logs.lastIndex(); last > 0 && last >= from; ) {
       if (this.#failure !== null) throw this.#failure;
       await logs.deleteRange(Math.max(from, last - limits.deleteBatchEntries + 1), last);
@@ -313,8 +313,8 @@ export class StoreWriter {
   #compactionJob(): WriteJob | undefined {
     const upTo = this.#compactTo;
     if (upTo === 0) return undefined;
-    const { parts, telemetry } = this.#context;
-    const { logs, limits } = parts;
+    const { dependencies, telemetry } = this.#context;
+    const { logs, limits } = dependencies;
     const perform = async (): Promise<void> => {
       await this.#persistNeededSnapshot();
       const first = await logs.firstIndex();
@@ -340,9 +340,9 @@ export class StoreWriter {
 
 /** Warns that a store call is waiting for the thread pool, and lets a leader step down. */
 function reportSaturatedPool(context: NodeContext, call: string, waitedMs: number): void {
-  const { log, leadership } = context.node;
+  const { logger, leadership } = context.node;
   try {
-    log.warn(
+    logger.warn(
       { call, time: formatDuration(waitedMs) },
       'the Node.js thread pool is saturated, delaying store I/O: ' +
         'raise UV_THREADPOOL_SIZE, or run fewer concurrent crypto, zlib and fs calls',

@@ -125,7 +125,7 @@ export function dataLossError(
 }
 
 /** Logs which entries a recovery gives up. */
-export function logDataLoss(log: Logger, { reason, firstIndex, last }: DataLoss): void {
+export function logDataLoss(logger: Logger, { reason, firstIndex, last }: DataLoss): void {
   const fields = { 'first-index': firstIndex, 'last-index': last.index, reason };
-  log.warn(fields, 'data loss was accepted, recovering without these entries');
+  logger.warn(fields, 'data loss was accepted, recovering without these entries');
 }

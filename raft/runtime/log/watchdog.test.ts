@@ -167,7 +167,7 @@ describe('Watchdog with a saturated thread pool', () => {
     await nodes.close();
   });
 
-  it('stops heartbeats from a leader with a blocked main lane, so that another is elected', async () => {
+  it('stops heartbeats from a leader with a blocked main loop, so that another is elected', async () => {
     const { nodes, time, raft, others } = await startWithSaturatedPool(5);
     // Once this commits, the leader persists the removed server as a former member.
     raft.removeServer(others[0]?.id ?? '');

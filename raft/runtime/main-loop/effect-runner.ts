@@ -44,7 +44,7 @@ export interface EffectHandlers {
    * Publishes the node's state. While writes are still pending, publishes only a step-down.
    */
   readonly publish: (isDone: boolean) => void;
-  /** Runs urgent work before the main lane (the node's serial main loop) blocks. */
+  /** Runs urgent work before the main loop (the node's serial main loop) blocks. */
   readonly beforeWait: () => void;
   readonly observe: (data: ObservationData) => Promise<void> | undefined;
   readonly leadershipChanged: (isLeader: boolean) => void;
@@ -79,13 +79,13 @@ export class EffectRunner {
   readonly #contactTimes = new Map<ServerID, WallTimeCache>();
 
   constructor(context: NodeContext, handlers: EffectHandlers) {
-    const { logs } = context.parts;
+    const { logs } = context.dependencies;
     this.#context = context;
     this.#handlers = handlers;
     this.#commitStore = isCommitTracking(logs) ? logs : null;
   }
 
-  /** Performs main-lane effects. Returns a promise only if it has to wait. */
+  /** Performs main-loop effects. Returns a promise only if it has to wait. */
   perform(out: Effects): Promise<void> | undefined {
     for (const { metric, value } of out.metrics) this.#context.telemetry.record(metric, value);
     for (const request of out.timers) this.#handlers.timers.request(request);
@@ -95,7 +95,7 @@ export class EffectRunner {
     return this.#performFrom(out.list, 0, publishAt);
   }
 
-  /** Performs effects synchronously. None may be durable, because only the main lane can wait. */
+  /** Performs effects synchronously. None may be durable, because only the main loop can wait. */
   performSync(out: Effects): void {
     for (const { metric, value } of out.metrics) this.#context.telemetry.record(metric, value);
     for (const request of out.timers) this.#handlers.timers.request(request);
@@ -190,7 +190,7 @@ export class EffectRunner {
     entries.append(batch, writer.durableIndex, neededFrom);
   }
 
-  /** Handles the result of a durable effect before any other input of the lane. */
+  /** Handles the result of a durable effect before any other input of the loop. */
   #stepWithResult(input: MainInput): Promise<void> | undefined {
     if (this.#context.isStopped) return undefined;
     const out = new Effects();
@@ -198,7 +198,7 @@ export class EffectRunner {
     return this.perform(out);
   }
 
-  /** Starts an effect. Returns a promise if the lane must wait because of backpressure. */
+  /** Starts an effect. Returns a promise if the loop must wait because of backpressure. */
   #start<K extends NonBlockingEffect['kind']>(
     kind: K,
     effect: EffectOf<K>,
@@ -300,7 +300,7 @@ export class EffectRunner {
   /** Logs a failed write, but not one that was dropped because the node stopped. */
   #reportFailedWrite(error: Error, failure: string): void {
     if (/^ERR_(INVALID_)?STORE/.test(codeOf(error))) {
-      this.#context.node.log.error({ error }, failure);
+      this.#context.node.logger.error({ error }, failure);
     }
   }
 
@@ -322,7 +322,7 @@ export class EffectRunner {
     } catch (thrown) {
       const error = asError(thrown);
       const text = 'failed to stage commit index in commit tracking log store';
-      this.#context.node.log.error({ index, error }, text);
+      this.#context.node.logger.error({ index, error }, text);
     }
   }
 

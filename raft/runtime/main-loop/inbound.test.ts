@@ -35,7 +35,7 @@ function heartbeat(from: string, fields = {}): AppendEntriesRequest {
   return new AppendEntriesRequest({ rpcHeader: headerOf(from), term: TERM, ...fields });
 }
 
-/** Creates the `Inbound` of a follower of b. `posted` records the inputs sent to the main lane. */
+/** Creates the `Inbound` of a follower of b. `posted` records the inputs sent to the main loop. */
 function setUp() {
   const node = newNode({ currentTerm: TERM });
   node.leaderAddress = addressOf('b');
@@ -65,7 +65,7 @@ function setUp() {
 }
 
 describe('heartbeat fast path', () => {
-  it('responds to the known leader immediately, bypassing the main lane (S100)', () => {
+  it('responds to the known leader immediately, bypassing the main loop (S100)', () => {
     const { node, send, posted } = setUp();
     const success = { term: TERM, success: true, lastLog: node.terms.lastIndex };
     expect(send(heartbeat('b'))?.response).toMatchObject(success);
@@ -144,7 +144,7 @@ describe('Inbound', () => {
     const { inbound, node, posted } = setUp();
     const lines: string[] = [];
     Object.assign(node, {
-      log: { ...silentLogger, error: (_: object, t: string) => lines.push(t) },
+      logger: { ...silentLogger, error: (_: object, t: string) => lines.push(t) },
     });
     const responses: RPCResponse[] = [];
     const unknownRequest: unknown = { rpcHeader: headerOf('b') };

@@ -1,7 +1,7 @@
 import type { Channel } from '../../../internal/channel.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { compareEntries, entriesToCompare } from '../../core/admit/log-comparison.ts';
 import { isSameServer, requestSenderError, senderOf } from '../../core/admit/sender-identity.ts';
 import { recordLeaderContact, recordRestoreFlag } from '../../core/follower.ts';
@@ -32,24 +32,24 @@ import { RaftState } from '../../state.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { NodeContext } from '../shared/context.ts';
 import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.ts';
-import type { MainLane } from './main-loop.ts';
+import type { MainLoop } from './main-loop.ts';
 
 /**
- * Converts RPCs into inputs for the main lane, the node's serial main loop. Responds directly to
+ * Converts RPCs into inputs for the main loop, the node's serial main loop. Responds directly to
  * heartbeats from the known leader.
  */
 export class Inbound {
   readonly #context: NodeContext;
   readonly #receiver: SnapshotReceiver;
-  readonly #main: Pick<MainLane, 'untilCapacity' | 'stepStartedMs'>;
+  readonly #main: Pick<MainLoop, 'untilCapacity' | 'stepStartedMs'>;
   readonly #writer: Pick<StoreWriter, 'durableIndex' | 'durableTerm'>;
-  /** Heartbeats passed to the main lane that still await a response. */
+  /** Heartbeats passed to the main loop that still await a response. */
   readonly #heartbeats = new Map<RequestID, AppendEntriesRequest>();
 
   constructor(
     context: NodeContext,
     receiver: SnapshotReceiver,
-    main: Pick<MainLane, 'untilCapacity' | 'stepStartedMs'>,
+    main: Pick<MainLoop, 'untilCapacity' | 'stepStartedMs'>,
     writer: Pick<StoreWriter, 'durableIndex' | 'durableTerm'>,
   ) {
     this.#context = context;
@@ -92,7 +92,7 @@ export class Inbound {
     const version = command.rpcHeader.protocolVersion;
     const oldest = Math.max(ProtocolVersionMin, this.#context.node.config.protocolVersion - 1);
     if (version < oldest || version > ProtocolVersionMax) {
-      if (rpc.reader !== null) void HeldReader.borrow(rpc.reader).release();
+      if (rpc.reader !== null) void ReleasableReader.borrow(rpc.reader).release();
       rpc.respond(null, ErrUnsupportedProtocol);
       return undefined;
     }
@@ -103,7 +103,7 @@ export class Inbound {
   }
 
   /**
-   * Responds to queued heartbeats that now qualify for the fast path. Called before the main lane
+   * Responds to queued heartbeats that now qualify for the fast path. Called before the main loop
    * blocks, because a slow disk would otherwise make a new leader lose contact and step down.
    */
   respondToHeartbeats(): void {
@@ -119,7 +119,7 @@ export class Inbound {
    * Compares existing entries with the leader's, to detect a foreign cluster without cluster IDs.
    */
   #compareOverlap(request: AppendEntriesRequest): Error | null | Promise<Error | null> {
-    const { node, entries, clock, parts } = this.#context;
+    const { node, entries, clock, dependencies } = this.#context;
     const overlap = entriesToCompare(node, request);
     if (overlap === null) return null;
     const compare = (ours: readonly Log[]) =>
@@ -127,7 +127,7 @@ export class Inbound {
     const failed = (thrown: unknown) =>
       handleReadError(thrown, overlap.first <= node.snapshotIndex);
     try {
-      const ours = entries.read(overlap.first, overlap.last, parts.limits.comparedBytes);
+      const ours = entries.read(overlap.first, overlap.last, dependencies.limits.comparedBytes);
       return isPromiseLike(ours) ? ours.then(compare).catch(failed) : compare(ours);
     } catch (error) {
       return failed(error);
@@ -148,7 +148,7 @@ export class Inbound {
         this.#recordLatency(command, this.#main.stepStartedMs);
         rpc.respond(reply, failure);
       } catch (thrown) {
-        node.log.error({ error: asError(thrown) }, 'failed to respond');
+        node.logger.error({ error: asError(thrown) }, 'failed to respond');
       }
     };
     const requestID: RequestID = pendingReplies.open({
@@ -157,7 +157,7 @@ export class Inbound {
     });
     const input = inputOf(command, requestID);
     if (input === null) {
-      node.log.error({ command: typeof command }, 'got unexpected command');
+      node.logger.error({ command: typeof command }, 'got unexpected command');
       pendingReplies.fail(
         requestID,
         new RaftError('ERR_INVALID_TRANSPORT_RESULT', 'unexpected command'),
@@ -172,7 +172,7 @@ export class Inbound {
 
   /**
    * The heartbeat fast path. If the sender is the known leader, a heartbeat changes only the last
-   * contact time and the restore flag, and can bypass the main lane. Its term must already be
+   * contact time and the restore flag, and can bypass the main loop. Its term must already be
    * durable, or a crash could undo it (rule 7). Returns null for all other heartbeats (upstream
    * #695).
    */

@@ -18,7 +18,7 @@ async function startSingleLeader() {
   return { nodes, time: nodes.time, leader, raft, store };
 }
 
-/** Starts a leader whose main lane is blocked on an observer until the test unblocks it. */
+/** Starts a leader whose main loop is blocked on an observer until the test unblocks it. */
 async function startBlockedLeader() {
   const node = await startSingleLeader();
   let isFree = false;
@@ -50,7 +50,7 @@ describe('group commit', () => {
     await nodes.close();
   });
 
-  it('keeps batching until the turn ends, even if the lane does other work', async () => {
+  it('keeps batching until the turn ends, even if the loop does other work', async () => {
     const { nodes, time, raft, store } = await startSingleLeader();
     store.writes.length = 0;
     const futures = [];
@@ -95,7 +95,7 @@ describe('an idle leader', () => {
   });
 });
 
-describe('a blocked main lane', () => {
+describe('a blocked main loop', () => {
   it('keeps more than 65,536 commands waiting, and a barrier behind them', async () => {
     const { nodes, time, raft, leader, free: unblock } = await startBlockedLeader();
     const command = utf8('x');
@@ -150,7 +150,7 @@ describe('a blocked main lane', () => {
   });
 });
 
-describe('a main lane under heavy RPC load', () => {
+describe('a main loop under heavy RPC load', () => {
   it('resumes consuming RPCs once coalesced requests have freed inbox capacity', async () => {
     const store = new ExtendedHookedStore();
     const nodes = new TestCluster();

@@ -25,7 +25,7 @@ export interface ChangeRequest extends QueuedRequest {
  * other input while awaiting a durable effect, so the core has exclusive access to the state, like
  * Go's main goroutine.
  */
-export class MainLane {
+export class MainLoop {
   readonly #context: NodeContext;
   readonly #runInNodeContext = captureAsyncContext();
   readonly #effectRunner: EffectRunner;
@@ -58,9 +58,9 @@ export class MainLane {
     this.#effectRunner = effectRunner;
     this.#timers = timers;
     this.#hasCapacity = hasCapacity;
-    this.#limits = context.parts.limits;
-    this.#proposals = new RequestQueue(context.clock, context.node.log, this.#limits);
-    this.#changes = new RequestQueue(context.clock, context.node.log, this.#limits);
+    this.#limits = context.dependencies.limits;
+    this.#proposals = new RequestQueue(context.clock, context.node.logger, this.#limits);
+    this.#changes = new RequestQueue(context.clock, context.node.logger, this.#limits);
     context.telemetry.mainThreadSaturation?.sleeping();
   }
 
@@ -122,7 +122,7 @@ export class MainLane {
   /**
    * Handles queued proposals now instead of at the end of the turn, capacity permitting. This keeps
    * a caller's requests in order, as in Go, where `Apply` returns once the request is accepted. If
-   * the lane is busy, they stay queued, subject to their deadlines and the queue limits.
+   * the loop is busy, they stay queued, subject to their deadlines and the queue limits.
    */
   flush(): void {
     if (this.#proposals.length === 0) return;

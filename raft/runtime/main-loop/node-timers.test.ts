@@ -15,7 +15,7 @@ function setUp() {
   return { time, timers, posted, stepped };
 }
 
-describe('main-lane timers', () => {
+describe('main-loop timers', () => {
   it('consumes each firing only once', async () => {
     const { time, timers, posted } = setUp();
     timers.request({ timer: 'election', delayMs: 50 });
@@ -60,7 +60,7 @@ describe('main-lane timers', () => {
 });
 
 describe('peer timers and close()', () => {
-  it('fires peer timers independently, bypassing the main lane', async () => {
+  it('fires peer timers independently, bypassing the main loop', async () => {
     const { time, timers, posted, stepped } = setUp();
     const { node } = newLeader();
     const b = peerOf(node, 'b');

@@ -5,7 +5,7 @@ import type { NodeContext } from '../shared/context.ts';
 
 /**
  * The timers that the core sets. Peer and lease timers are handled immediately; the others are
- * queued for the main lane, the node's serial main loop.
+ * queued for the main loop, the node's serial main loop.
  */
 export class NodeTimers {
   readonly #context: NodeContext;
@@ -13,7 +13,7 @@ export class NodeTimers {
   readonly #timers = new WeakMap<object, Map<string, DeadlineTimer>>();
   /** Timers that were set and have not fired. */
   readonly #running = new Set<DeadlineTimer>();
-  /** Timers that fired and are in the inbox of the main lane. */
+  /** Timers that fired and are in the inbox of the main loop. */
   readonly #fired = new Set<TimerName>();
   #isClosed = false;
 

@@ -83,7 +83,7 @@ describe('RequestQueue', () => {
     expect(rejected).toEqual([`short: ${ErrEnqueueTimeout.message}`]);
   });
 
-  it('rejects at the deadline although the main lane wakes up in every turn', async () => {
+  it('rejects at the deadline although the main loop wakes up in every turn', async () => {
     const { time, room: queue, refused: rejected, request } = setUp();
     queue.enqueue(request('a', 10));
     const wakeUp = (): void => {

@@ -30,7 +30,7 @@ export interface QueuedRequest {
 }
 
 /**
- * A FIFO queue of requests for the main lane (the node's serial main loop), each with its own
+ * A FIFO queue of requests for the main loop (the node's serial main loop), each with its own
  * deadline. In Go, callers block on an unbuffered channel; here they hold a future, so the queue
  * needs a memory limit.
  *
@@ -40,7 +40,7 @@ export interface QueuedRequest {
 export class RequestQueue<T extends QueuedRequest> {
   readonly #clock: Clock;
   readonly #limits: NodeLimits;
-  readonly #log: RateLimitedLogger;
+  readonly #logger: RateLimitedLogger;
   /** Includes cancelled requests, which are removed lazily. */
   readonly #requests = new RingBuffer<T>();
   #length = 0;
@@ -54,10 +54,10 @@ export class RequestQueue<T extends QueuedRequest> {
   #scanAtMs = Number.POSITIVE_INFINITY;
   #noScanBeforeMs = 0;
 
-  constructor(clock: Clock, log: Logger, limits = NODE_LIMITS) {
+  constructor(clock: Clock, logger: Logger, limits = NODE_LIMITS) {
     this.#clock = clock;
     this.#limits = limits;
-    this.#log = new RateLimitedLogger(log);
+    this.#logger = new RateLimitedLogger(logger);
     this.#timer = new DeadlineTimer(clock, () => {
       // Requests from the current turn get their first chance to be dequeued before they expire.
       const nowMs = clock.monotonicMs();
@@ -86,7 +86,7 @@ export class RequestQueue<T extends QueuedRequest> {
   enqueue(request: T): boolean {
     if (this.isFull) {
       const fields = { waiting: this.#length, 'limit-bytes': this.#limits.waitingBytes };
-      this.#log.error(QUEUE_FULL, this.#clock.monotonicMs(), fields, QUEUE_FULL);
+      this.#logger.error(QUEUE_FULL, this.#clock.monotonicMs(), fields, QUEUE_FULL);
       request.reject(ErrEnqueueTimeout);
       return false;
     }

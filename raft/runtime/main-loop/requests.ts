@@ -37,24 +37,24 @@ import type { NodeContext } from '../shared/context.ts';
 import { EntryWaiter } from '../shared/pending-replies.ts';
 import type { UserRestores } from '../snapshot/user-restore.ts';
 import { EntryProposal } from './entry-proposal.ts';
-import type { ChangeRequest, MainLane } from './main-loop.ts';
+import type { ChangeRequest, MainLoop } from './main-loop.ts';
 
 /**
- * Submits API calls to the main lane, the node's serial main loop. Each call is either rejected
+ * Submits API calls to the main loop, the node's serial main loop. Each call is either rejected
  * immediately or returns a future that the core settles.
  */
 export class Requests {
   readonly #context: NodeContext;
-  readonly #main: MainLane;
+  readonly #main: MainLoop;
   readonly #restores: UserRestores;
 
-  constructor(context: NodeContext, main: MainLane, restores: UserRestores) {
+  constructor(context: NodeContext, main: MainLoop, restores: UserRestores) {
     this.#context = context;
     this.#main = main;
     this.#restores = restores;
   }
 
-  /** See {@link MainLane.isBacklogged}. */
+  /** See {@link MainLoop.isBacklogged}. */
   get isBacklogged(): boolean {
     return this.#main.isBacklogged;
   }
@@ -64,7 +64,7 @@ export class Requests {
     this.#context.telemetry.record(type === LogType.LogBarrier ? 'raft.barrier' : 'raft.apply', 1);
     const { timeoutMs, signal } = parseTimeout(timeout);
     const future = new EntryFuture<Response>(this.#context.clock);
-    const { fsm, config } = this.#context.parts;
+    const { fsm, config } = this.#context.dependencies;
     if (type === LogType.LogCommand) {
       const error = commandError(fsm, { data, extensions }, config.maxCommandSize);
       if (error !== null) future.rejected(error);
@@ -146,10 +146,10 @@ export class Requests {
 
   /**
    * Applies new config values, or throws and changes nothing. The core gets its values through the
-   * main lane.
+   * main loop.
    */
   reload(requested: ReloadableConfig): void {
-    const { config } = this.#context.parts;
+    const { config } = this.#context.dependencies;
     const reloaded = pickReloadable(requested);
     validateConfig({ ...config, ...reloaded });
     Object.assign(config, reloaded);
@@ -175,7 +175,7 @@ export class Requests {
         'ERR_INVALID_TRANSFER_TARGET',
         'cannot transfer leadership to itself',
       );
-      node.log.info({}, error.message);
+      node.logger.info({}, error.message);
       return rejectedFuture(error, this.#context.clock);
     }
     this.#main.flush();
@@ -187,11 +187,15 @@ export class Requests {
    * transfer fails, or after an election timeout. Returns undefined if no transfer is possible.
    */
   transferBeforeShutdown(): Promise<unknown> | undefined {
-    const { node, clock, parts, published } = this.#context;
+    const { node, clock, dependencies, published } = this.#context;
     const hasOthers = votersOf(node.configurations.latest).some(({ id }) => id !== node.self.id);
     const isLeader = published.role === RaftState.Leader;
     if (!isLeader || !hasOthers || node.config.protocolVersion < 3) return undefined;
-    return resolvesWithin(clock, parts.config.electionTimeout, this.#transferAndAwaitLeader());
+    return resolvesWithin(
+      clock,
+      dependencies.config.electionTimeout,
+      this.#transferAndAwaitLeader(),
+    );
   }
 
   async #transferAndAwaitLeader(): Promise<void> {

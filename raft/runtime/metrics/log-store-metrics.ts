@@ -39,12 +39,12 @@ async function oldestLogAgeMs(logs: LogStore, clock: Clock): Promise<number> {
  * Records the age of the first log entry every ten seconds, until the handle is cancelled. Go:
  * `emitLogStoreMetrics`.
  */
-export function emitLogStoreMetrics({ parts, clock, telemetry }: NodeContext): TimerHandle {
+export function emitLogStoreMetrics({ dependencies, clock, telemetry }: NodeContext): TimerHandle {
   let timer: TimerHandle | null = null;
   let isCancelled = false;
   const arm = (): void => {
     timer = clock.setTimer(INTERVAL_MS, () => {
-      void oldestLogAgeMs(parts.logs, clock).then((ageMs) => {
+      void oldestLogAgeMs(dependencies.logs, clock).then((ageMs) => {
         if (isCancelled) return;
         telemetry.record('raft.leader.oldestLogAge', ageMs);
         arm();

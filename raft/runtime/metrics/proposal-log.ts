@@ -42,13 +42,13 @@ function latencyBreakdown(times: ProposalTimes, appliedMs: number): LogFields {
 
 /** Logs a latency breakdown for proposals; see `Config.slowApplyThreshold`. */
 export class ProposalLog {
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #thresholdMs: number;
   #lastWarnMs = Number.NEGATIVE_INFINITY;
   #lastDebugMs = Number.NEGATIVE_INFINITY;
 
-  constructor(log: Logger, thresholdMs = DEFAULT_THRESHOLD_MS) {
-    this.#log = log;
+  constructor(logger: Logger, thresholdMs = DEFAULT_THRESHOLD_MS) {
+    this.#logger = logger;
     this.#thresholdMs = thresholdMs;
   }
 
@@ -61,10 +61,10 @@ export class ProposalLog {
     if (appliedMs - times.proposedMs > limitMs || limitMs === 0) {
       if (appliedMs - this.#lastWarnMs < limitMs) return;
       this.#lastWarnMs = appliedMs;
-      this.#log.warn(latencyBreakdown(times, appliedMs), 'proposal took too long');
+      this.#logger.warn(latencyBreakdown(times, appliedMs), 'proposal took too long');
     } else if (appliedMs - this.#lastDebugMs >= DEBUG_INTERVAL_MS) {
       this.#lastDebugMs = appliedMs;
-      this.#log.debug(latencyBreakdown(times, appliedMs), 'proposal was applied');
+      this.#logger.debug(latencyBreakdown(times, appliedMs), 'proposal was applied');
     }
   }
 }

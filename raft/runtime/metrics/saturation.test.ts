@@ -5,14 +5,14 @@ import { Saturation } from './saturation.ts';
 function reportsOf(intervalMs: number, ...steps: ('sleep' | 'work' | number)[]): number[] {
   let nowMs = 1000;
   const reports: number[] = [];
-  const lane = new Saturation(
+  const loop = new Saturation(
     intervalMs,
     () => nowMs,
     (share) => reports.push(share),
   );
   for (const step of steps) {
-    if (step === 'sleep') lane.sleeping();
-    else if (step === 'work') lane.working();
+    if (step === 'sleep') loop.sleeping();
+    else if (step === 'work') loop.working();
     else nowMs += step;
   }
   return reports;

@@ -1,10 +1,10 @@
-/** Minimum interval between a lane's saturation reports. */
+/** Minimum interval between a loop's saturation reports. */
 export const SATURATION_INTERVAL_MS = 1000;
 
 /**
- * Measures the fraction of time that a lane is busy. The lane calls `sleeping` and `working`
+ * Measures the fraction of time that a loop is busy. The loop calls `sleeping` and `working`
  * alternately, starting with `sleeping`; time between out-of-order calls is ignored. Reports are
- * emitted from these calls, so an idle lane reports nothing. Go: `saturationMetric`.
+ * emitted from these calls, so an idle loop reports nothing. Go: `saturationMetric`.
  */
 export class Saturation {
   readonly #intervalMs: number;
@@ -24,7 +24,7 @@ export class Saturation {
     this.#lastReportMs = nowMs();
   }
 
-  /** Marks the lane as idle. */
+  /** Marks the loop as idle. */
   sleeping(): void {
     const nowMs = this.#nowMs();
     if (this.#sleepBeganMs !== null) this.#lostMs += nowMs - this.#sleepBeganMs;
@@ -33,7 +33,7 @@ export class Saturation {
     this.#reportWhenDue(nowMs);
   }
 
-  /** Marks the lane as busy. */
+  /** Marks the loop as busy. */
   working(): void {
     const nowMs = this.#nowMs();
     if (this.#workBeganMs !== null) this.#lostMs += nowMs - this.#workBeganMs;

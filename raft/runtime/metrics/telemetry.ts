@@ -2,7 +2,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { clockOf, loggerOf } from '../../config.ts';
 import type { ServerID } from '../../configuration.ts';
 import type { MetricName, MetricSink, MetricSpecs } from '../../ports/metrics.ts';
-import type { Parts } from '../shared/node-dependencies.ts';
+import type { NodeDependencies } from '../shared/node-dependencies.ts';
 import { Delays } from './delays.ts';
 import { ProposalLog, type ProposalTimes } from './proposal-log.ts';
 import { SATURATION_INTERVAL_MS, Saturation } from './saturation.ts';
@@ -173,7 +173,13 @@ export class Telemetry {
 }
 
 /** Creates the telemetry of a node. */
-export function startTelemetry({ config, logs, stable, trans, newMetricSink }: Parts): Telemetry {
+export function startTelemetry({
+  config,
+  logs,
+  stable,
+  trans,
+  newMetricSink,
+}: NodeDependencies): Telemetry {
   const { meter, noLegacyTelemetry } = config;
   const sink = newMetricSink?.({ meter, noLegacyTelemetry, parts: [logs, stable, trans] });
   const clock = clockOf(config);

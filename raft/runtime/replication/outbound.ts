@@ -28,13 +28,13 @@ function isConnectionLost({ error }: RPCOutcome<unknown>): boolean {
   return hasCode(error, 'ERR_CONNECTION_LOST');
 }
 
-/** Sends election and leadership transfer RPCs, and posts their replies to the main lane. */
+/** Sends election and leadership transfer RPCs, and posts their replies to the main loop. */
 export class Outbound {
   readonly #context: NodeContext;
   readonly #trans: Transport;
 
   constructor(context: NodeContext) {
-    const { trans } = context.parts;
+    const { trans } = context.dependencies;
     this.#context = context;
     this.#trans = trans;
     if (!supportsDisconnectHandler(trans)) return;

@@ -211,7 +211,7 @@ describe('unreadable entries', () => {
 
   it('falls back to a snapshot that covers the corrupt entry, and logs once', async () => {
     const { senders, node, fatal, kinds, store, effect } = setUp();
-    const logged = vi.spyOn(node.log, 'error');
+    const logged = vi.spyOn(node.logger, 'error');
     node.snapshotIndex = 4;
     store.onRead = () => {
       throw new RaftError('ERR_STORE_CORRUPT', 'log 4 is corrupt on disk');

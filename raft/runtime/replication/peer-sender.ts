@@ -58,7 +58,7 @@ export class PeerSenders {
     const sentAtMs = this.#context.clock.monotonicMs();
     const { id } = peer.server;
     const address = this.#addressOf(peer);
-    void outcomeOf(() => this.#context.parts.trans.appendEntries(id, address, request)).then(
+    void outcomeOf(() => this.#context.dependencies.trans.appendEntries(id, address, request)).then(
       (outcome) => {
         if (outcome.reply !== undefined) {
           this.#context.telemetry.measureSince('raft.replication.heartbeat', sentAtMs, id);
@@ -102,7 +102,7 @@ export class PeerSenders {
 
   #readAndSend(effect: SendAppend): void {
     try {
-      const { entries, parts, node } = this.#context;
+      const { entries, dependencies, node } = this.#context;
       const { first, last, peer } = effect;
       const pipeline = this.#pipelines.get(peer);
       const logs =
@@ -111,7 +111,7 @@ export class PeerSenders {
           last,
           node.terms.lastIndex,
           pipeline.throttle.requestBytes,
-        ) ?? entries.read(first, last, parts.limits.requestBytes);
+        ) ?? entries.read(first, last, dependencies.limits.requestBytes);
       if (isPromiseLike(logs)) {
         logs.then(
           (read) => this.#send(effect, read),
@@ -129,7 +129,10 @@ export class PeerSenders {
     const pipeline = this.#pipelines.get(peer);
     if (pipeline === undefined) return;
     this.#pipelines.delete(peer);
-    this.#context.node.log.info({ peer: formatPeer(peer.server) }, 'aborting pipeline replication');
+    this.#context.node.logger.info(
+      { peer: formatPeer(peer.server) },
+      'aborting pipeline replication',
+    );
     pipeline.throttle.close();
     closeQuietly(pipeline.transport);
   }
@@ -154,14 +157,14 @@ export class PeerSenders {
     if (isCorruptionError(error) && first <= node.snapshotIndex) {
       // If the corruption is past the snapshot, the next read for this peer hits it again.
       if (this.#reportedSnapshot !== node.snapshotIndex) {
-        node.log.error({ index: first, error }, 'log is corrupt, sending the snapshot instead');
+        node.logger.error({ index: first, error }, 'log is corrupt, sending the snapshot instead');
       }
       this.#reportedSnapshot = node.snapshotIndex;
       this.#context.stepPeer({ kind: 'entriesUnavailable', peer, epoch });
     } else if (isCorruptionError(error)) {
       this.#context.fail(error);
     } else if (error !== ErrLogNotFound) {
-      node.log.error({ index: first, error }, 'failed to get log');
+      node.logger.error({ index: first, error }, 'failed to get log');
       if (isCurrentAndReachable(this.#context, effect))
         this.#context.stepPeer({ kind: 'readFailed', peer });
       this.#context.stepPeer({ kind: 'sendFailed', peer, epoch, error });
@@ -206,7 +209,7 @@ export class PeerSenders {
     const onReply = this.#recordSent(effect, request);
     const { id } = peer.server;
     const address = this.#addressOf(peer);
-    void outcomeOf(() => this.#context.parts.trans.appendEntries(id, address, request)).then(
+    void outcomeOf(() => this.#context.dependencies.trans.appendEntries(id, address, request)).then(
       onReply,
     );
     this.#context.stepPeer({ kind: 'senderReady', peer, epoch });
@@ -223,7 +226,7 @@ export class PeerSenders {
       const error = asError(thrown);
       if (isCurrent(this.#context, effect)) {
         const fields = { peer: formatPeer(peer.server), error };
-        this.#context.node.log.error(fields, 'failed to pipeline appendEntries');
+        this.#context.node.logger.error(fields, 'failed to pipeline appendEntries');
       }
       this.#context.stepPeer({ kind: 'sendFailed', peer, epoch, error });
     };
@@ -254,10 +257,10 @@ export class PeerSenders {
     const { peer, epoch } = effect;
     const { id } = peer.server;
     const address = this.#addressOf(peer);
-    const { log } = this.#context.node;
+    const { logger } = this.#context.node;
     let transport: AppendPipeline;
     try {
-      transport = await this.#context.parts.trans.appendEntriesPipeline(id, address);
+      transport = await this.#context.dependencies.trans.appendEntriesPipeline(id, address);
     } catch (thrown) {
       if (!isCurrent(this.#context, effect)) return;
       const error = asError(thrown);
@@ -266,7 +269,7 @@ export class PeerSenders {
         this.#sendUnpipelined(effect, request);
         return;
       }
-      log.error(
+      logger.error(
         { peer: formatPeer(peer.server), error },
         'failed to start pipeline replication to',
       );
@@ -277,11 +280,11 @@ export class PeerSenders {
       closeQuietly(transport);
       return;
     }
-    log.info({ peer: formatPeer(peer.server) }, 'pipelining replication');
+    logger.info({ peer: formatPeer(peer.server) }, 'pipelining replication');
     const pipeline: OpenPipeline = {
       transport,
       waiting: new RingBuffer(),
-      readAhead: new ReadAhead(this.#context.entries, this.#context.parts.limits),
+      readAhead: new ReadAhead(this.#context.entries, this.#context.dependencies.limits),
       throttle: new Throttle(this.#context, peer),
     };
     this.#pipelines.set(peer, pipeline);

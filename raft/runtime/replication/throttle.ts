@@ -42,14 +42,14 @@ export class Throttle {
   constructor(context: NodeContext, peer: Progress) {
     this.#context = context;
     this.#peer = peer;
-    this.requestBytes = context.parts.limits.requestBytes;
+    this.requestBytes = context.dependencies.limits.requestBytes;
     this.#endBurst();
   }
 
   /** Records that these entries were sent, and calls `resume` when the next request may follow. */
   onSent(logs: readonly Log[], resume: () => void): void {
-    const { entries, node, parts } = this.#context;
-    const { requestBytes } = parts.limits;
+    const { entries, node, dependencies } = this.#context;
+    const { requestBytes } = dependencies.limits;
     const [first] = logs;
     if (first === undefined || entries.isInMemory(first.index)) {
       this.requestBytes = requestBytes;

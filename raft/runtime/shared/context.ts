@@ -5,15 +5,15 @@ import type { Entries } from '../log/entries.ts';
 import type { Watchdog } from '../log/watchdog.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
 import type { DurableState } from '../snapshot/durable-state.ts';
-import type { Parts } from './node-dependencies.ts';
+import type { NodeDependencies } from './node-dependencies.ts';
 import type { InFlightEntries, PendingReplies } from './pending-replies.ts';
 import type { Published } from './published.ts';
 
 /** State shared by the components of a running node. `NodeRunner` passes itself to each one. */
 export interface NodeContext {
-  readonly parts: Parts;
+  readonly dependencies: NodeDependencies;
   /**
-   * The core's state. Only the main lane, the node's serial main loop, may change the term, vote
+   * The core's state. Only the main loop, the node's serial main loop, may change the term, vote
    * and log.
    */
   readonly node: NodeState;
@@ -38,10 +38,10 @@ export interface NodeContext {
   readonly isStopped: boolean;
   /** Aborted with `ErrRaftShutdown` when the node stops. */
   readonly stopSignal: AbortSignal;
-  /** Adds an input to the main lane. */
+  /** Adds an input to the main loop. */
   readonly post: (input: MainInput) => void;
   /**
-   * Handles a peer-lane (replication) input synchronously. Does nothing once the node has stopped.
+   * Handles a peer-loop (replication) input synchronously. Does nothing once the node has stopped.
    */
   readonly stepPeer: (input: PeerInput) => void;
   /** Stops the node after its first failure. */

@@ -12,7 +12,7 @@ import type { Transport } from '../../ports/transport.ts';
 import type { NodeLimits } from './node-limits.ts';
 
 /** A node's user-provided dependencies. */
-export interface Parts {
+export interface NodeDependencies {
   readonly config: Config;
   readonly fsm: FSM;
   readonly logs: LogStore;

@@ -12,13 +12,13 @@ export interface NodeLimits {
   /** Queued proposals at which a leader rejects the commands that replicas forward to it. */
   readonly forwardingBacklog: number;
   /**
-   * Memory for requests queued for the main lane, the node's serial main loop. Each counts as its
+   * Memory for requests queued for the main loop, the node's serial main loop. Each counts as its
    * size plus a fixed overhead.
    */
   readonly waitingBytes: number;
   /** API requests and inbound RPCs awaiting a response. */
   readonly waiters: number;
-  /** Inputs in the main lane's inbox before backpressure is applied to the transport. */
+  /** Inputs in the main loop's inbox before backpressure is applied to the transport. */
   readonly inbox: number;
   /** AppendEntries requests coalesced into one disk write. */
   readonly coalescedRequests: number;
@@ -52,7 +52,7 @@ export interface NodeLimits {
   readonly scanBatchEntries: number;
   /** Bytes per read during startup, after the first entry. */
   readonly scanBatchBytes: number;
-  /** Batches queued for the FSM before the main lane blocks. Go: `fsmMutateCh`. */
+  /** Batches queued for the FSM before the main loop blocks. Go: `fsmMutateCh`. */
   readonly fsmBatches: number;
   /** Bytes of entries read for one batch, after the first entry. */
   readonly fsmBatchBytes: number;

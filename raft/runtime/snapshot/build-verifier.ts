@@ -86,13 +86,13 @@ export class BuildVerifier {
       `the snapshot that the worker thread built at index ${index} (${sink.sizeBytes} bytes) ` +
         `differs from the live FSM's (${expected.length} bytes). ${LIKELY_CAUSES}`,
     );
-    this.#context.node.log.error({ error: this.#mismatch }, BUILD_DIFFERS);
+    this.#context.node.logger.error({ error: this.#mismatch }, BUILD_DIFFERS);
     return false;
   }
 
   async #sizeOfBase({ base }: StateEpoch): Promise<number> {
     if (base === null) return 0;
-    const { snaps } = this.#context.parts;
+    const { snaps } = this.#context.dependencies;
     const stored = await performStep('ERR_SNAPSHOT', 'failed to list snapshots', () =>
       snaps.list(),
     );
@@ -112,16 +112,16 @@ export class BuildVerifier {
 
   /** Encodes the live FSM, or returns `null` if that fails. Commands must be paused. */
   async #encode(): Promise<Uint8Array | null> {
-    const { parts, clock, node, stopSignal } = this.#context;
+    const { dependencies, clock, node, stopSignal } = this.#context;
     stopSignal.throwIfAborted();
     const sink = new MemorySink(MAX_ENCODING_BYTES);
     const startMs = clock.monotonicMs();
     try {
-      await persistFSM(parts.fsm, sink, stopSignal);
+      await persistFSM(dependencies.fsm, sink, stopSignal);
       return concatBytes(sink.chunks);
     } catch (thrown) {
       stopSignal.throwIfAborted();
-      if (!sink.isFull) node.log.warn({ error: asError(thrown) }, NOT_VERIFIED);
+      if (!sink.isFull) node.logger.warn({ error: asError(thrown) }, NOT_VERIFIED);
       return null;
     } finally {
       if (sink.isFull || clock.monotonicMs() - startMs > MAX_ENCODING_MS) this.#isEnabled = false;

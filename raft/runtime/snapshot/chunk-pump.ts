@@ -1,6 +1,6 @@
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import type { HeldReader } from '../../../internal/releasable-reader.ts';
+import type { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { assertBytes } from '../../../internal/validators.ts';
@@ -34,9 +34,9 @@ export class ChunkPump {
   #abort: ((error: Error) => void) | null = null;
   #stopped: Error | null = null;
 
-  constructor({ clock, parts }: NodeContext, sender: SenderLiveness | null = null) {
+  constructor({ clock, dependencies }: NodeContext, sender: SenderLiveness | null = null) {
     this.#clock = clock;
-    this.#stallTimeoutMs = stallTimeoutMs(parts.config);
+    this.#stallTimeoutMs = stallTimeoutMs(dependencies.config);
     this.#sender = sender;
   }
 
@@ -46,7 +46,7 @@ export class ChunkPump {
    * @param count receives the length of every chunk that arrives
    */
   async copy(
-    reader: HeldReader,
+    reader: ReleasableReader,
     sink: Pick<SnapshotSink, 'write'>,
     size: number,
     count: (bytes: number) => void = () => {},
@@ -64,7 +64,7 @@ export class ChunkPump {
 
   /** Calls `take` with every chunk, until the stream ends. */
   async forEachChunk(
-    reader: HeldReader,
+    reader: ReleasableReader,
     take: (chunk: Uint8Array) => Promise<void>,
   ): Promise<void> {
     const iterator = reader[Symbol.asyncIterator]();
@@ -138,7 +138,7 @@ export function sizeMismatchError(expected: number, got: number): RaftError {
 
 /** Creates the sink into which a snapshot is copied. */
 export function createSink(
-  { parts: { snaps, trans } }: NodeContext,
+  { dependencies: { snaps, trans } }: NodeContext,
   snapshot: Omit<NewSnapshot, 'requestID' | 'size'>,
 ): MaybePromise<SnapshotSink> {
   const { version, index, term, configurationIndex, clusterID } = snapshot;
@@ -147,11 +147,11 @@ export function createSink(
 }
 
 /** Deletes an unfinished snapshot. Logs errors instead of throwing. */
-export async function cancelSink(sink: SnapshotSink, log: Logger): Promise<void> {
+export async function cancelSink(sink: SnapshotSink, logger: Logger): Promise<void> {
   try {
     await sink.cancel();
   } catch (error) {
-    log.error({ error: asError(error) }, 'failed to cancel snapshot');
+    logger.error({ error: asError(error) }, 'failed to cancel snapshot');
   }
 }
 

@@ -52,11 +52,11 @@ export class DurableState {
   }
 
   /** Returns `null` for a purely in-memory FSM. */
-  static of(fsm: FSMWithDatabases, clock: Clock, log: Logger): DurableState | null {
+  static of(fsm: FSMWithDatabases, clock: Clock, logger: Logger): DurableState | null {
     const databases = fsm[DATABASES] ?? null;
     for (const database of databases?.all ?? []) {
       database.watch = (method, call) => {
-        const warn = () => log.warn({ method, ms: SLOW_MS }, `still waiting for ${database}`);
+        const warn = () => logger.warn({ method, ms: SLOW_MS }, `still waiting for ${database}`);
         const timer = clock.setTimer(SLOW_MS, warn);
         return call.finally(() => timer.cancel());
       };

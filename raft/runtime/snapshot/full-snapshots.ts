@@ -64,7 +64,7 @@ export class FullSnapshots {
         return { maxBytes, counted: await take(maxBytes !== null), read: await take(false) };
       });
       const { clusterID, ...members } = await findConfigurationAt(this.#context, index);
-      node.log.info({ index }, 'measuring full snapshot size');
+      node.logger.info({ index }, 'measuring full snapshot size');
       const digest = new StreamDigest();
       for await (const chunk of chunksOf(snapshot.counted)) {
         throwIfUnwanted();
@@ -134,7 +134,7 @@ async function release(
   try {
     await stream.end(reason);
   } catch (thrown) {
-    node.log.error({ error: asError(thrown) }, 'failed to release a full snapshot');
+    node.logger.error({ error: asError(thrown) }, 'failed to release a full snapshot');
   }
 }
 
@@ -148,7 +148,7 @@ function autoReleasingReader(
   const end = (reason?: Error): Promise<void> => release(stream, context, reason);
   const expire = (): void => {
     const text = `the snapshot was released because it was not read for ${IDLE_TIMEOUT_MS} ms`;
-    node.log.warn({ ms: IDLE_TIMEOUT_MS }, 'releasing idle full snapshot');
+    node.logger.warn({ ms: IDLE_TIMEOUT_MS }, 'releasing idle full snapshot');
     void end(new RaftError('ERR_SNAPSHOT', text));
   };
   const startTimer = () => (stream.hasEnded ? null : clock.setTimer(IDLE_TIMEOUT_MS, expire));

@@ -169,12 +169,12 @@ async function persistAndRelease(
  * builder applies none during `persist`. Such an FSM is therefore persisted to memory right away,
  * and so is a wrapper around it.
  *
- * @param log receives a warning if a wrapper keeps the node from using the builder
+ * @param logger receives a warning if a wrapper keeps the node from using the builder
  */
 export async function snapshotLiveFSM(
   fsm: FSM,
   stopSignal: AbortSignal,
-  log?: Logger,
+  logger?: Logger,
 ): Promise<FSMSnapshot> {
   const { snapshot, isIsolated } = await callSnapshot(fsm);
   if (isIsolated) return snapshot;
@@ -182,7 +182,7 @@ export async function snapshotLiveFSM(
     const reason =
       'the FSM passed to newRaft() wraps the result of withSnapshotWorker(); ' +
       "add the wrapper inside the module's factory instead";
-    log?.warn({ reason }, 'snapshot worker bypassed, taking a snapshot on the main thread');
+    logger?.warn({ reason }, 'snapshot worker bypassed, taking a snapshot on the main thread');
   }
 
   const memory = new MemorySink();

@@ -26,7 +26,7 @@ async function setUp(failing = '') {
   const persistRestoring = (mark: RestoreMark) =>
     step(({ none: 'unmark', restoring: 'mark', storing: 'storing' } as const)[mark]);
   const receiver = new SnapshotReceiver(context, loop, { persistRestoring });
-  const { snaps, trans } = context.parts;
+  const { snaps, trans } = context.dependencies;
   const sink = await snaps.create(1, 9, 1, voters('a'), 1, trans);
   await sink.write(utf8('[]'));
   const close = sink.close.bind(sink);

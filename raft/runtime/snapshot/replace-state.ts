@@ -42,8 +42,10 @@ export async function replacementError(
  * True if startup could not recover from an interrupted restore, because the FSM persists its own
  * state and the store has no snapshot.
  */
-export function lacksFallback({ durable, node, parts }: NodeContext): boolean {
-  return durable === null && parts.config.noSnapshotRestoreOnStart && node.snapshotIndex === 0;
+export function lacksFallback({ durable, node, dependencies }: NodeContext): boolean {
+  return (
+    durable === null && dependencies.config.noSnapshotRestoreOnStart && node.snapshotIndex === 0
+  );
 }
 
 /**
@@ -69,7 +71,7 @@ export function replaceState(
   const id = (): string => requireSync('sink.id', sink.id());
   const failure = 'failed to open snapshot';
   const openStored = (): Promise<OpenSnapshot> =>
-    storeStep(failure, () => context.parts.snaps.open(id()));
+    storeStep(failure, () => context.dependencies.snaps.open(id()));
   const { durable } = context;
   /** The sink, if it is closed only after the restore. */
   const pending = isReadableSnapshotSink(sink) && !lacksFallback(context) ? sink : null;
@@ -96,10 +98,10 @@ export function replaceState(
 
 /** A durable FSM validates a snapshot by staging it. Staging is slow, so its progress is logged. */
 function checkRestorable(context: NodeContext, opened: RestorableSnapshot): Promise<void> {
-  const { durable, parts, clock, node, stopSignal } = context;
-  if (durable === null) return checkRestore(parts.fsm, opened, clock, stopSignal);
+  const { durable, dependencies, clock, node, stopSignal } = context;
+  if (durable === null) return checkRestore(dependencies.fsm, opened, clock, stopSignal);
   const fsm = { restore: durable.stage.bind(durable) };
-  return restoreFsm({ fsm, log: node.log, clock, signal: stopSignal }, opened);
+  return restoreFsm({ fsm, logger: node.logger, clock, signal: stopSignal }, opened);
 }
 
 function readSink({ watchdog }: NodeContext, sink: ReadableSnapshotSink): Promise<OpenSnapshot> {

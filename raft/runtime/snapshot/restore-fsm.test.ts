@@ -31,7 +31,7 @@ it.each([
   }
   const fsm = new ListFSM();
   fsm.restore = (stream) => ListFSM.prototype.restore.call(fsm, stream).catch(onError);
-  const restored = restoreFsm({ fsm, log: silentLogger }, { meta, reader: corrupt() });
+  const restored = restoreFsm({ fsm, logger: silentLogger }, { meta, reader: corrupt() });
   await expect(restored).rejects.toThrow(`failed to restore snapshot a: ${cause}`);
 });
 
@@ -47,6 +47,6 @@ it('exposes the byte count and the underlying stream to the FSM (S142)', async (
       for await (const _chunk of stream) counts.push(stream.count());
     },
   };
-  await restoreFsm({ fsm, log: silentLogger }, { meta, reader });
+  await restoreFsm({ fsm, logger: silentLogger }, { meta, reader });
   expect(counts).toEqual([3, 7]);
 });

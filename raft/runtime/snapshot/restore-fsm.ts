@@ -1,6 +1,6 @@
 import { type Logger, silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
 import { asError, hasCause, throwIfError, wrapError } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';
@@ -27,13 +27,13 @@ function normalizeChunk(chunk: Uint8Array): Uint8Array {
  * stream.
  */
 class CountedReader implements CountingReader, ReadCloserWrapper {
-  readonly #held: HeldReader;
+  readonly #held: ReleasableReader;
   readonly #progress: SnapshotProgress;
   readonly #signal: AbortSignal | undefined;
   /** The first read that failed. */
   failure: Error | null = null;
 
-  constructor(held: HeldReader, progress: SnapshotProgress, signal?: AbortSignal) {
+  constructor(held: ReleasableReader, progress: SnapshotProgress, signal?: AbortSignal) {
     this.#signal = signal;
     this.#held = held;
     this.#progress = progress;
@@ -81,7 +81,7 @@ export type ReadableSnapshots = Pick<SnapshotStore, 'list' | 'open'>;
 export interface RestoreSources {
   readonly fsm: Pick<FSM, 'restore'>;
   readonly snaps: ReadableSnapshots;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly telemetry?: Telemetry;
   readonly clock?: Clock;
   /** Once aborted, reads reject with its reason, which aborts a running `restore`. */
@@ -105,13 +105,13 @@ export type RestorableSnapshot = Pick<OpenSnapshot, 'reader'> & { readonly meta:
 async function readWith(
   method: (reader: CountedReader) => unknown,
   { meta, reader }: RestorableSnapshot,
-  log: Logger,
+  logger: Logger,
   clock: Clock,
   signal?: AbortSignal,
 ): Promise<void> {
   const message = 'snapshot restore progress';
-  const progress = new SnapshotProgress(log, clock, message, meta.size, snapshotLogFields(meta));
-  const held = new HeldReader(reader);
+  const progress = new SnapshotProgress(logger, clock, message, meta.size, snapshotLogFields(meta));
+  const held = new ReleasableReader(reader);
   try {
     const counted = new CountedReader(held, progress, signal);
     throwIfError(await method(counted));
@@ -142,9 +142,9 @@ export async function restoreFsm(
   sources: Omit<RestoreSources, 'snaps'>,
   opened: RestorableSnapshot,
 ): Promise<void> {
-  const { fsm, log, telemetry = silentTelemetry(), clock = systemClock } = sources;
+  const { fsm, logger, telemetry = silentTelemetry(), clock = systemClock } = sources;
   const startMs = telemetry.nowMs();
-  await readWith((reader) => fsm.restore(reader), opened, log, clock, sources.signal);
+  await readWith((reader) => fsm.restore(reader), opened, logger, clock, sources.signal);
   const durationMs = telemetry.nowMs() - startMs;
   telemetry.record('raft.fsm.restore', durationMs);
   telemetry.record('raft.fsm.lastRestoreDuration', durationMs);
@@ -165,20 +165,20 @@ export async function restoreNewestSnapshot(
   sources: RestoreSources,
   onError: (error: Error) => void = () => {},
 ): Promise<readonly SnapshotMeta[] | null> {
-  const { snaps, log } = sources;
+  const { snaps, logger } = sources;
   const list = await snaps.list();
   let isFsmUntouched = true;
   for (const [at, meta] of list.entries()) {
     const fields = snapshotLogFields(meta);
     try {
       const opened = await snaps.open(meta.id);
-      log.info(fields, 'starting restore from snapshot');
+      logger.info(fields, 'starting restore from snapshot');
       isFsmUntouched = false;
       await restoreFsm(sources, opened);
-      log.info(fields, 'restored from snapshot');
+      logger.info(fields, 'restored from snapshot');
       return list.slice(at);
     } catch (error) {
-      log.error({ ...fields, error: asError(error) }, 'failed to restore snapshot');
+      logger.error({ ...fields, error: asError(error) }, 'failed to restore snapshot');
       throwIfUnsupported(error);
       onError(asError(error));
     }
@@ -201,7 +201,7 @@ export async function skippedSnapshots(
   try {
     // Only `open` reveals why a store omits a snapshot from its list.
     if (newest.id !== listed[0]?.id)
-      await new HeldReader((await snaps.open(newest.id)).reader).release();
+      await new ReleasableReader((await snaps.open(newest.id)).reader).release();
   } catch (error) {
     throwIfUnsupported(error);
   }

@@ -1,6 +1,6 @@
 import { onAbort } from '../../../internal/abort.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { wrapError } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type {
@@ -78,7 +78,7 @@ async function feedBuilder(
   sink: SnapshotSink,
   signal: AbortSignal,
 ): Promise<void> {
-  const { snaps, config } = context.parts;
+  const { snaps, config } = context.dependencies;
   signal.throwIfAborted();
   const base = range.base && (await openBase(snaps, range.base.id, signal));
   try {
@@ -103,7 +103,7 @@ function openBase(
 ): Promise<SnapshotBuild['base']> {
   return new Promise((resolve, reject) => {
     const opening = openOrBlameStore(snaps, id).then(async (opened) => {
-      const reader = new HeldReader(opened.reader);
+      const reader = new ReleasableReader(opened.reader);
       if (signal.aborted) await reader.release();
       else resolve({ meta: opened.meta, reader });
     });
@@ -135,12 +135,12 @@ async function* readEntries(
   range: BuildRange,
   signal: AbortSignal,
 ): AsyncGenerator<readonly Log[]> {
-  const { entries, parts } = context;
+  const { entries, dependencies } = context;
   let last: SnapshotEnd = range.base ?? { index: 0, term: 0 };
   while (last.index < range.index) {
     signal.throwIfAborted();
-    const batchEnd = Math.min(range.index, last.index + parts.limits.readAheadEntries);
-    const logs = await entries.read(last.index + 1, batchEnd, parts.limits.fsmBatchBytes);
+    const batchEnd = Math.min(range.index, last.index + dependencies.limits.readAheadEntries);
+    const logs = await entries.read(last.index + 1, batchEnd, dependencies.limits.fsmBatchBytes);
     if (logs.length === 0) break;
     for (const log of logs) {
       if (log.index !== last.index + 1) {

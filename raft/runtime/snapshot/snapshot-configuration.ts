@@ -10,7 +10,7 @@ type SnapshotConfiguration = Pick<
   'configuration' | 'configurationIndex' | 'clusterID'
 >;
 
-/** Asks the main lane for the committed configuration. Rejects if that is later than `index`. */
+/** Asks the main loop for the committed configuration. Rejects if that is later than `index`. */
 export async function configurationAt(
   { isStopped, pendingReplies, post }: NodeContext,
   index: number,
@@ -44,18 +44,18 @@ export async function findConfigurationAt(
 
 /** Reads the last configuration up to an applied `index`; null if a snapshot has passed it. */
 async function readConfigurationAt(
-  { node, entries, parts }: NodeContext,
+  { node, entries, dependencies }: NodeContext,
   index: number,
 ): Promise<SnapshotConfiguration | null> {
   const { snapshotIndex, clusterID } = node;
   if (snapshotIndex > index) return null;
-  const base = (await parts.snaps.list()).find((meta) => meta.index === snapshotIndex);
+  const base = (await dependencies.snaps.list()).find((meta) => meta.index === snapshotIndex);
   let found = base && {
     configuration: base.configuration,
     configurationIndex: base.configurationIndex,
   };
   for (let next = snapshotIndex + 1; next <= index; ) {
-    const batch = await entries.read(next, index, parts.limits.scanBatchBytes);
+    const batch = await entries.read(next, index, dependencies.limits.scanBatchBytes);
     if (batch.length === 0) return null;
     for (const entry of batch) {
       const configuration = configurationOf(node, entry);

@@ -79,7 +79,7 @@ export class SnapshotLoop {
   #failure: SnapshotFailure | null = null;
   #stopped = false;
 
-  /** @param onTaken called once a snapshot is stored, so that the main lane can compact the log */
+  /** @param onTaken called once a snapshot is stored, so that the main loop can compact the log */
   constructor(
     context: NodeContext,
     fsm: FsmLoop,
@@ -88,7 +88,7 @@ export class SnapshotLoop {
   ) {
     this.#context = context;
     this.#full = full;
-    this.#builder = snapshotBuilderOf(context.parts.fsm);
+    this.#builder = snapshotBuilderOf(context.dependencies.fsm);
     this.#fsm = fsm;
     this.#onTaken = onTaken;
     this.#verifier = this.#builder && new BuildVerifier(context, fsm, this.#builder);
@@ -114,9 +114,9 @@ export class SnapshotLoop {
 
   /** Starts the periodic snapshots. */
   start(): void {
-    const { node, parts, clock } = this.#context;
+    const { node, dependencies, clock } = this.#context;
     if (this.#stopped) return;
-    const delayMs = randomTimeoutMs(node.random, parts.config.snapshotInterval);
+    const delayMs = randomTimeoutMs(node.random, dependencies.config.snapshotInterval);
     this.#timer = clock.setTimer(delayMs, () => {
       this.#timer = null;
       if (this.#stopped) return;
@@ -138,11 +138,11 @@ export class SnapshotLoop {
   }
 
   async #runRequest(future: UserSnapshotFuture): Promise<void> {
-    const { parts } = this.#context;
+    const { dependencies } = this.#context;
     try {
       const id = await this.#fsm.barrierReads.runExclusive(() => this.#takeSnapshot());
       this.#failure = null;
-      future.taken(async () => this.#full?.open() ?? parts.snaps.open(id));
+      future.taken(async () => this.#full?.open() ?? dependencies.snaps.open(id));
     } catch (thrown) {
       const error = asError(thrown);
       this.#reportFailure(error);
@@ -152,14 +152,14 @@ export class SnapshotLoop {
   }
 
   #reportFailure(error: Error): void {
-    const { log } = this.#context.node;
+    const { logger } = this.#context.node;
     if (error === ErrNothingNewToSnapshot) {
       // A normal result, not a problem (upstream #638).
       this.#failure = null;
     } else if (this.#stopped || hasCode(error, 'ERR_SNAPSHOT_CANCELLED')) {
-      log.info({ reason: error.message }, 'snapshot cancelled');
+      logger.info({ reason: error.message }, 'snapshot cancelled');
     } else {
-      log.error({ error }, 'failed to take snapshot');
+      logger.error({ error }, 'failed to take snapshot');
       this.#failure = { ...reasonOf(error), count: (this.#failure?.count ?? 0) + 1 };
     }
   }
@@ -178,9 +178,10 @@ export class SnapshotLoop {
    * them.
    */
   #shouldSnapshot(): boolean {
-    const { node, parts, durable } = this.#context;
+    const { node, dependencies, durable } = this.#context;
     if (durable?.needsCheckpoint) return true;
-    if (lastIndexOf(node) - node.snapshotIndex < parts.config.snapshotThreshold) return false;
+    if (lastIndexOf(node) - node.snapshotIndex < dependencies.config.snapshotThreshold)
+      return false;
     return this.#fsm.fsmIndex > node.snapshotIndex;
   }
 
@@ -200,10 +201,10 @@ export class SnapshotLoop {
     const builder = this.#builder;
     const verifier = this.#verifier;
     if (builder === null || verifier === null) return null;
-    const { log } = this.#context.node;
+    const { logger } = this.#context.node;
     const failure = verifier.mismatch ?? builder.failure;
     if (failure !== null) {
-      log.warn({ error: failure }, BUILD_FAILED);
+      logger.warn({ error: failure }, BUILD_FAILED);
       return null;
     }
     const captured = await this.#fsm.capture(async (epoch) => epoch.base);
@@ -218,7 +219,7 @@ export class SnapshotLoop {
     } catch (thrown) {
       signal.throwIfAborted();
       if (!hasCode(thrown, 'ERR_SNAPSHOT_WORKER')) throw thrown;
-      log.warn({ error: asError(thrown) }, BUILD_FAILED);
+      logger.warn({ error: asError(thrown) }, BUILD_FAILED);
       return null;
     }
   }
@@ -250,7 +251,7 @@ export class SnapshotLoop {
       if (live !== null) await verifier.verify(live);
     } catch (thrown) {
       if (signal.aborted) this.#scheduleFirstCheck(verifier);
-      else this.#context.node.log.warn({ error: asError(thrown) }, NOT_VERIFIED);
+      else this.#context.node.logger.warn({ error: asError(thrown) }, NOT_VERIFIED);
     }
   }
 
@@ -259,7 +260,7 @@ export class SnapshotLoop {
     const captured = await this.#fsm.takeSnapshot();
     try {
       if (captured.blockedMs >= SLOW_SNAPSHOT_MS && this.#builder === null) {
-        node.log.warn({ ms: Math.round(captured.blockedMs) }, SLOW_SNAPSHOT);
+        node.logger.warn({ ms: Math.round(captured.blockedMs) }, SLOW_SNAPSHOT);
       }
       return await this.#store(captured, stopSignal, (sink) =>
         performStep('ERR_SNAPSHOT', 'failed to persist snapshot', () =>
@@ -277,13 +278,13 @@ export class SnapshotLoop {
     signal: AbortSignal,
     persist: (sink: SnapshotSink) => Promise<void>,
   ): Promise<string> {
-    const { node, parts, telemetry, durable } = this.#context;
+    const { node, dependencies, telemetry, durable } = this.#context;
     // A joining server is often promoted just after a swap. That must not fail the checkpoint, or
     // the full snapshot would stay in the store until the next snapshot interval.
     const members = durable?.needsCheckpoint
       ? await findConfigurationAt(this.#context, index)
       : await configurationAt(this.#context, index);
-    node.log.info({ index }, 'starting snapshot up to');
+    node.logger.info({ index }, 'starting snapshot up to');
     const startMs = telemetry.nowMs();
     const sink = await performStep('ERR_SNAPSHOT', 'failed to create snapshot', () =>
       createSink(this.#context, { version: SnapshotVersionMax, index, term, ...members }),
@@ -293,8 +294,8 @@ export class SnapshotLoop {
     const id = requireSync('sink.id', sink.id());
     epoch.completed({ id, index, term }, appliedBytes);
     this.#onTaken(index, term);
-    node.log.info({ index }, 'snapshot complete up to');
-    if (durable !== null) await durable.checkpointStored(parts.snaps);
+    node.logger.info({ index }, 'snapshot complete up to');
+    if (durable !== null) await durable.checkpointStored(dependencies.snaps);
     return id;
   }
 
@@ -311,7 +312,7 @@ export class SnapshotLoop {
       signal.throwIfAborted();
       await performStep('ERR_SNAPSHOT', 'failed to close snapshot', () => sink.close());
     } catch (error) {
-      await cancelSink(sink, this.#context.node.log);
+      await cancelSink(sink, this.#context.node.logger);
       throw error;
     }
   }

@@ -18,8 +18,8 @@ export class SnapshotProgress {
   #timer: TimerHandle | null = null;
 
   /** @param message "snapshot restore progress" or "snapshot network transfer progress" */
-  constructor(log: Logger, clock: Clock, message: string, sizeBytes: number, fields: LogFields) {
-    this.#log = (text) => log.info({ ...fields, ...this.#progressFields() }, text);
+  constructor(logger: Logger, clock: Clock, message: string, sizeBytes: number, fields: LogFields) {
+    this.#log = (text) => logger.info({ ...fields, ...this.#progressFields() }, text);
     this.#clock = clock;
     this.#message = message;
     this.#sizeBytes = sizeBytes;

@@ -1,5 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import { asError, hasCode, wrapError } from '../../errors.ts';
@@ -22,8 +22,8 @@ const CONTACT_ELECTION_TIMEOUTS = 2;
 export class SnapshotReceiver {
   readonly #context: NodeContext;
   readonly #deps: ReplaceStateDeps;
-  readonly #readers = new Map<RequestID, HeldReader>();
-  /** Handles one stream at a time, during which the main lane is blocked. */
+  readonly #readers = new Map<RequestID, ReleasableReader>();
+  /** Handles one stream at a time, during which the main loop is blocked. */
   readonly #pump: ChunkPump;
   /** True if a leader has sent entries or another snapshot since the current transfer began. */
   #isSuperseded = false;
@@ -43,10 +43,10 @@ export class SnapshotReceiver {
 
   /** Registers the data stream of an InstallSnapshot request. */
   registerStream(requestID: RequestID, reader: AsyncIterable<Uint8Array>): void {
-    this.#readers.set(requestID, HeldReader.borrow(reader));
+    this.#readers.set(requestID, ReleasableReader.borrow(reader));
   }
 
-  /** Records that a newer request with entries or a snapshot is waiting for the main lane. */
+  /** Records that a newer request with entries or a snapshot is waiting for the main loop. */
   markSuperseded(): void {
     this.#isSuperseded = true;
   }
@@ -73,9 +73,9 @@ export class SnapshotReceiver {
     if (error !== null) this.#stopIfFull(error, effect);
     // A shutdown aborts database staging, which does not mean that the snapshot is invalid.
     if (error === null || this.#context.isStopped) return error;
-    const { log, self, leaderID, leaderAddress } = this.#context.node;
+    const { logger, self, leaderID, leaderAddress } = this.#context.node;
     if (!hasCode(error, 'ERR_FSM_RESTORE')) {
-      log.error({ error }, 'failed to finalize snapshot');
+      logger.error({ error }, 'failed to finalize snapshot');
       return error;
     }
     const rejection = new RaftError(
@@ -87,7 +87,7 @@ export class SnapshotReceiver {
         'both servers, and check that the database has enough disk space',
       { cause: error },
     );
-    log.error({ error: rejection }, 'failed to restore snapshot');
+    logger.error({ error: rejection }, 'failed to restore snapshot');
     return rejection;
   }
 
@@ -128,7 +128,7 @@ export class SnapshotReceiver {
     try {
       await this.#pump.forEachChunk(reader, async () => {});
     } catch (error) {
-      this.#context.node.log.debug({ error: asError(error) }, 'failed to drain snapshot');
+      this.#context.node.logger.debug({ error: asError(error) }, 'failed to drain snapshot');
     }
   }
 
@@ -144,10 +144,10 @@ export class SnapshotReceiver {
     }
     const sink = await this.#create(effect);
     const { node, clock } = this.#context;
-    const { log } = node;
+    const { logger } = node;
     const { size } = effect;
     const message = 'snapshot network transfer progress';
-    const progress = new SnapshotProgress(log, clock, message, size, {});
+    const progress = new SnapshotProgress(logger, clock, message, size, {});
     const write = async (chunk: Uint8Array): Promise<number> => {
       try {
         return await sink.write(chunk);
@@ -158,14 +158,14 @@ export class SnapshotReceiver {
     };
     try {
       await this.#pump.copy(reader, { write }, size, (bytes) => progress.count(bytes));
-      log.info({ bytes: size }, 'copied to local snapshot');
+      logger.info({ bytes: size }, 'copied to local snapshot');
       return sink;
     } catch (thrown) {
       const error = asError(thrown);
       const { readBytes } = progress;
       const isShort = hasCode(error, 'ERR_SNAPSHOT_SIZE_MISMATCH') && readBytes < size;
       const failure = isShort ? 'failed to receive whole snapshot' : 'failed to copy snapshot';
-      log.error({ received: `${readBytes} / ${size}`, error }, failure);
+      logger.error({ received: `${readBytes} / ${size}`, error }, failure);
       await this.#cancel(sink);
       throw error;
     } finally {
@@ -182,7 +182,7 @@ export class SnapshotReceiver {
   }
 
   #cancel(sink: SnapshotSink): Promise<void> {
-    const cancelling = cancelSink(sink, this.#context.node.log);
+    const cancelling = cancelSink(sink, this.#context.node.logger);
     return this.#context.watchdog.watchSnapshotStep('snapshot cancel', cancelling);
   }
 
@@ -191,8 +191,8 @@ export class SnapshotReceiver {
       const creating = createSink(this.#context, effect);
       return await this.#context.watchdog.watchSnapshotStep('snapshot create', creating);
     } catch (thrown) {
-      const { log } = this.#context.node;
-      log.error({ error: asError(thrown) }, 'failed to create snapshot to install');
+      const { logger } = this.#context.node;
+      logger.error({ error: asError(thrown) }, 'failed to create snapshot to install');
       this.#stopIfFull(asError(thrown), effect);
       throw wrapError('ERR_SNAPSHOT', 'failed to create snapshot', thrown);
     }

@@ -1,5 +1,5 @@
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
@@ -35,7 +35,7 @@ export class SnapshotSender {
     return this.#measuring > 0 ? Number.POSITIVE_INFINITY : this.#sentBytes;
   }
 
-  /** Sends the snapshot. The reply or the error becomes an input of the peer's lane. */
+  /** Sends the snapshot. The reply or the error becomes an input of the peer's loop. */
   async send(effect: EffectOf<'sendSnapshot'>): Promise<void> {
     const { peer, epoch, round } = effect;
     const { node, clock } = this.#context;
@@ -52,11 +52,11 @@ export class SnapshotSender {
         receivedAtMs: clock.monotonicMs(),
         outcome,
       });
-    let reader: HeldReader | null = null;
+    let reader: ReleasableReader | null = null;
     let hasReadFailed = false;
     try {
       const opened = await (this.#full ? this.#openFull(this.#full, effect) : this.#open(effect));
-      reader = new HeldReader(
+      reader = new ReleasableReader(
         withReadErrorHandler(opened.reader, (error) => {
           // This code means that the follower read a full snapshot too slowly: not a local fault.
           hasReadFailed = !hasCode(error, 'ERR_SNAPSHOT');
@@ -110,9 +110,9 @@ export class SnapshotSender {
    * it may be a user restore that can still fail, or one that was unreadable at startup.
    */
   async #find(requested: EffectOf<'sendSnapshot'>): Promise<string> {
-    const { parts, node } = this.#context;
+    const { dependencies, node } = this.#context;
     // `list` omits a snapshot with corrupt metadata, which `#open` must report.
-    const all = [...(await parts.snaps.list()), await newestSnapshot(parts.snaps)];
+    const all = [...(await dependencies.snaps.list()), await newestSnapshot(dependencies.snaps)];
     const stored = all.filter((snapshot) => snapshot !== null);
     const found =
       stored.find(({ index, term }) => index === requested.index && term === requested.term) ??
@@ -126,8 +126,8 @@ export class SnapshotSender {
     let id: string | null = null;
     try {
       id = await this.#find(requested);
-      this.#context.node.log.info({ id }, 'opening snapshot');
-      return await this.#context.parts.snaps.open(id);
+      this.#context.node.logger.info({ id }, 'opening snapshot');
+      return await this.#context.dependencies.snaps.open(id);
     } catch (error) {
       if (isCorruptionError(error))
         throw this.#handleLostSnapshot(error.code, `snapshot ${id} is corrupt on disk`, error);
@@ -143,10 +143,12 @@ export class SnapshotSender {
    * prunes the old one.
    */
   async #isReplaced(requested: SnapshotEnd, missing: string | null): Promise<boolean> {
-    const newest = await newestSnapshot(this.#context.parts.snaps).catch((error: unknown) => {
-      if (isNotFound(error)) return null;
-      throw error;
-    });
+    const newest = await newestSnapshot(this.#context.dependencies.snaps).catch(
+      (error: unknown) => {
+        if (isNotFound(error)) return null;
+        throw error;
+      },
+    );
     if (newest === null || newest.id === missing) return false;
     return (newest.term - requested.term || newest.index - requested.index) >= 0;
   }
@@ -165,22 +167,22 @@ export class SnapshotSender {
     to: Progress,
     { id, size }: SnapshotMeta,
     request: InstallSnapshotRequest,
-    reader: HeldReader,
+    reader: ReleasableReader,
   ): Promise<InstallSnapshotResponse> {
-    const { parts, node, clock, telemetry } = this.#context;
+    const { dependencies, node, clock, telemetry } = this.#context;
     const { id: peer } = to.server;
     const address = node.addresses.of(to.server);
-    node.log.info({ peer, id, size }, 'installing snapshot on');
+    node.logger.info({ peer, id, size }, 'installing snapshot on');
     const startMs = clock.monotonicMs();
     try {
-      const reply = await parts.trans.installSnapshot(peer, address, request, reader);
+      const reply = await dependencies.trans.installSnapshot(peer, address, request, reader);
       telemetry.measureSince('raft.replication.installSnapshot', startMs, peer);
       if (!reply.success && reply.term <= request.term) {
-        node.log.warn({ peer, id }, 'installSnapshot rejected to');
+        node.logger.warn({ peer, id }, 'installSnapshot rejected to');
       }
       return reply;
     } catch (error) {
-      node.log.error({ peer, id, error: asError(error) }, 'failed to install snapshot');
+      node.logger.error({ peer, id, error: asError(error) }, 'failed to install snapshot');
       throw error;
     }
   }
@@ -196,7 +198,7 @@ function withReadErrorHandler(
   source: AsyncIterable<Uint8Array>,
   onError: (error: unknown) => void,
 ): AsyncIterable<Uint8Array> {
-  const held = new HeldReader(source);
+  const held = new ReleasableReader(source);
   const iterator: AsyncIterator<Uint8Array> = {
     async next() {
       try {

@@ -1,5 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import { hasOtherVoter } from '../../core/node-state.ts';
@@ -29,7 +29,7 @@ interface RestoreRequest {
   readonly pump: ChunkPump;
   startMs: number | null;
   /** Set when reading begins: until then the caller may use the stream for another node. */
-  reader: HeldReader | null;
+  reader: ReleasableReader | null;
   /** The enqueue timeout, cancelled once the core accepts the request. */
   enqueueTimer: TimerHandle | null;
   /** Receives the copy, which becomes a snapshot only when the sink is closed. */
@@ -134,7 +134,7 @@ export class UserRestores {
     if (requested === undefined) throw ErrLeadershipLost;
     requested.enqueueTimer?.cancel();
     requested.startMs = this.#context.telemetry.nowMs();
-    const reader = HeldReader.borrow(requested.source);
+    const reader = ReleasableReader.borrow(requested.source);
     requested.reader = reader;
     const sink = withReadableCopy(await this.#create(effect, requested.pump), effect);
     requested.sink = sink;
@@ -145,10 +145,10 @@ export class UserRestores {
     // Reject checkpoints here: a non-readable sink is closed before staging validates it, so the
     // next startup would load the checkpoint.
     const isUnchecked = this.#context.durable !== null && !isReadableSnapshotSink(sink);
-    const chunks = isUnchecked ? new HeldReader(requireFullSnapshot(reader)) : reader;
+    const chunks = isUnchecked ? new ReleasableReader(requireFullSnapshot(reader)) : reader;
     try {
       await requested.pump.copy(chunks, sink, effect.size);
-      this.#context.node.log.info({ bytes: effect.size }, 'copied to local snapshot');
+      this.#context.node.logger.info({ bytes: effect.size }, 'copied to local snapshot');
     } catch (error) {
       this.#discard(requested);
       if (hasCode(error, 'ERR_SNAPSHOT_SIZE_MISMATCH')) throw error;
@@ -208,7 +208,7 @@ export class UserRestores {
     } catch (error) {
       // Cancels a sink that is created too late.
       creating.then(
-        (sink) => cancelSink(sink, this.#context.node.log),
+        (sink) => cancelSink(sink, this.#context.node.logger),
         () => {},
       );
       throw wrapError('ERR_SNAPSHOT', 'failed to create snapshot', error);
@@ -219,6 +219,6 @@ export class UserRestores {
   #discard(requested: RestoreRequest): void {
     const { sink } = requested;
     requested.sink = null;
-    if (sink !== null) void cancelSink(sink, this.#context.node.log);
+    if (sink !== null) void cancelSink(sink, this.#context.node.logger);
   }
 }

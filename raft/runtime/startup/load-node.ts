@@ -7,7 +7,7 @@ import { assertNotWrapped, snapshotBuilderOf } from '../../ports/snapshot-builde
 import { supportsPreVote } from '../../ports/transport.ts';
 import { CheckedLogs, withStoreTimeout } from '../log/checked-stores.ts';
 import { startTelemetry, type Telemetry } from '../metrics/telemetry.ts';
-import { coreConfigOf, type Parts, selfOf } from '../shared/node-dependencies.ts';
+import { coreConfigOf, type NodeDependencies, selfOf } from '../shared/node-dependencies.ts';
 import { diskTimeoutMs } from '../shared/node-limits.ts';
 import { DurableState } from '../snapshot/durable-state.ts';
 import { readRecoveredState } from './recovery.ts';
@@ -22,41 +22,44 @@ export interface LoadedNode {
 }
 
 /** Reads the stores, starts the FSM, and builds the state of the core. */
-export async function loadNode(parts: Parts): Promise<LoadedNode> {
-  const { config, trans } = parts;
-  assertNotWrapped(parts.fsm);
-  if (config.noSnapshotRestoreOnStart && snapshotBuilderOf(parts.fsm) !== null) {
+export async function loadNode(dependencies: NodeDependencies): Promise<LoadedNode> {
+  const { config, trans } = dependencies;
+  assertNotWrapped(dependencies.fsm);
+  if (config.noSnapshotRestoreOnStart && snapshotBuilderOf(dependencies.fsm) !== null) {
     throw invalidConfig(
       'noSnapshotRestoreOnStart cannot be combined with withSnapshotWorker(): a snapshot worker ' +
         'can only rebuild state that comes entirely from snapshots and the log',
     );
   }
-  const log = loggerOf(config);
+  const logger = loggerOf(config);
   const self = selfOf(config, trans);
   const preVote = !config.preVoteDisabled && supportsPreVote(trans);
   if (!preVote && !config.preVoteDisabled) {
-    log.warn({}, 'pre-vote is disabled because it is not supported by the Transport');
+    logger.warn({}, 'pre-vote is disabled because it is not supported by the Transport');
   }
-  const telemetry = startTelemetry(parts);
+  const telemetry = startTelemetry(dependencies);
   const clock = clockOf(config);
   const withTimeout = <S extends object>(store: S): S =>
     withStoreTimeout(store, clock, diskTimeoutMs(config));
-  const durable = DurableState.of(parts.fsm, clock, log);
+  const durable = DurableState.of(dependencies.fsm, clock, logger);
   const initial = await readRecoveredState({
-    ...parts,
-    isOneStore: Object.is(parts.logs, parts.stable),
-    logs: withTimeout(new CheckedLogs(parts.logs)),
-    stable: withTimeout(parts.stable),
-    snaps: withTimeout(parts.snaps),
+    ...dependencies,
+    isOneStore: Object.is(dependencies.logs, dependencies.stable),
+    logs: withTimeout(new CheckedLogs(dependencies.logs)),
+    stable: withTimeout(dependencies.stable),
+    snaps: withTimeout(dependencies.snaps),
     durable,
     self,
-    log,
+    logger,
     clock,
     telemetry,
   });
   const { latest, latestIndex } = initial.configurations;
-  log.info({ index: latestIndex, servers: formatServers(latest.servers) }, 'initial configuration');
-  const coreConfig = coreConfigOf(config, preVote, parts.limits);
-  const node = new NodeState(self, coreConfig, randomOf(config), log, initial);
+  logger.info(
+    { index: latestIndex, servers: formatServers(latest.servers) },
+    'initial configuration',
+  );
+  const coreConfig = coreConfigOf(config, preVote, dependencies.limits);
+  const node = new NodeState(self, coreConfig, randomOf(config), logger, initial);
   return { node, telemetry, durable, snapshot: initial.snapshot };
 }

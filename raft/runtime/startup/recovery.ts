@@ -22,14 +22,14 @@ import {
 import { EntryApplier } from '../fsm/entry-applier.ts';
 import { scanLog } from '../log/scan-log.ts';
 import { logDataLoss } from '../log/usable-log.ts';
-import type { Parts } from '../shared/node-dependencies.ts';
+import type { NodeDependencies } from '../shared/node-dependencies.ts';
 import { persistInto } from '../snapshot/persist.ts';
 import { checkDatabaseMark, forgetDatabases } from './start-databases.ts';
 import { readInitialState, type StartupDeps, type StartupState } from './startup.ts';
 
 /** The dependencies of a cluster recovery. */
-type RecoveryDeps = Pick<StartupDeps, 'fsm' | 'durable' | 'logs' | 'stable' | 'log'> &
-  Pick<Parts, 'config' | 'snaps' | 'trans'>;
+type RecoveryDeps = Pick<StartupDeps, 'fsm' | 'durable' | 'logs' | 'stable' | 'logger'> &
+  Pick<NodeDependencies, 'config' | 'snaps' | 'trans'>;
 
 /** The cluster metadata written to a recovery snapshot. */
 interface NewCluster {
@@ -47,12 +47,12 @@ export const recoveryStep = <T>(failure: string, work: () => MaybePromise<T>): P
  * index is unknown. Returns the last entry, or `snapshot` if there is none.
  */
 export async function replay(
-  { logs, config, log }: RecoveryDeps,
+  { logs, config, logger }: RecoveryDeps,
   snapshot: SnapshotEnd,
   lastIndex: number,
   apply: (entry: Log) => Promise<unknown>,
 ): Promise<SnapshotEnd> {
-  const skipped = new SkippedEntries(config.skipEntries ?? [], log);
+  const skipped = new SkippedEntries(config.skipEntries ?? [], logger);
   let last = snapshot;
   while (last.index < lastIndex) {
     const first = last.index + 1;
@@ -129,7 +129,7 @@ export function clearOldClusterState(stable: StableStore): Promise<void> {
 export async function readRecoveredState(
   sources: StartupDeps & RecoveryDeps,
 ): Promise<StartupState> {
-  const { stable, config, self, log } = sources;
+  const { stable, config, self, logger } = sources;
   await checkDatabaseMark(sources, false);
   const request = await readRecord(stable, RECOVERY);
   const before = await readInitialState(sources, request?.acceptLossAfter);
@@ -139,9 +139,9 @@ export async function readRecoveredState(
   const { clusterID } = request;
   if (before.clusterID !== clusterID) {
     await writeRecord(stable, RECOVERY, { ...request, hasBegun: true });
-    if (loss !== null) logDataLoss(log, loss);
+    if (loss !== null) logDataLoss(logger, loss);
     const snapshot = { index: before.snapshotIndex, term: before.snapshotTerm };
-    const applier = new EntryApplier([], log); // replay() already omits skipped entries
+    const applier = new EntryApplier([], logger); // replay() already omits skipped entries
     const apply = (entry: Log) => applier.replay(sources.fsm, [entry]);
     const last = await replay(sources, snapshot, before.terms.lastIndex, apply);
     const configuration = new Configuration([{ id: self.id, address: self.address }]);
@@ -161,7 +161,7 @@ export async function readRecoveredState(
   await writeRecord(stable, IDENTITY, { clusterID, serverID: self.id });
   await clearOldClusterState(stable);
   await writeRecord(stable, RECOVERY, null);
-  log.warn({ 'cluster-id': clusterID }, 'recovered as the only server of a new cluster');
+  logger.warn({ 'cluster-id': clusterID }, 'recovered as the only server of a new cluster');
   // The FSM has the state of the new snapshot already.
   return readInitialState({ ...sources, config: { ...config, noSnapshotRestoreOnStart: true } });
 }

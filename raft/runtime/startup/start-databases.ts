@@ -1,5 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import type { TermIndex } from '../../core/term-index.ts';
 import { type Positions, readCheckpoint } from '../../durable/checkpoint-format.ts';
@@ -39,7 +39,7 @@ export async function checkDatabaseMark(
   if (durable !== null || mark.length === 0) return;
   // Check every snapshot: startup falls back to an older one if the newest is unreadable.
   for (const { id } of await snaps.list()) {
-    const reader = new HeldReader((await snaps.open(id)).reader);
+    const reader = new ReleasableReader((await snaps.open(id)).reader);
     const { positions } = await readCheckpoint(reader).finally(() => reader.release());
     if (positions === null) continue;
     const text = `expected a durable state machine for checkpoint ${id}, got an in-memory one`;

@@ -95,7 +95,7 @@ export async function readInitialState(
   sources: StartupDeps,
   acceptLossAfter?: number,
 ): Promise<StartupState> {
-  const { logs, stable, log, durable } = sources;
+  const { logs, stable, logger, durable } = sources;
   const tracking = trackingStore(sources);
   const { currentTerm, vote } = await startupStep('failed to load current term', () =>
     readHardState(stable),
@@ -115,7 +115,7 @@ export async function readInitialState(
   const snapshotIndex = snapshot?.index ?? 0;
   const snapshotTerm = snapshot?.term ?? 0;
   const stored = await startupStep('failed to read log', () =>
-    readTermsAtStartup(logs, snapshot, log),
+    readTermsAtStartup(logs, snapshot, logger),
   );
   const skipped = await skippedSnapshots(sources.snaps, snapshot);
   const { terms, loss } = await findUsableLog(stable, stored, snapshot, skipped);
@@ -136,7 +136,7 @@ export async function readInitialState(
   }
   const identity = await readRecord(stable, IDENTITY);
   const clusterID = await readClusterID(stable, identity, snapshots);
-  if (clusterID !== '') log.info({ 'cluster-id': clusterID }, 'server belongs to cluster');
+  if (clusterID !== '') logger.info({ 'cluster-id': clusterID }, 'server belongs to cluster');
   let proposedClusterID: ProposedClusterID | null = null;
   const formerMembers = new FormerMembers(await readRecord(stable, FORMER_MEMBERS));
   const configurations = await startupStep('failed to read configurations', () =>
@@ -170,10 +170,10 @@ export async function readInitialState(
 }
 
 /** Returns the log store if it tracks the commit index, otherwise null. */
-function trackingStore({ logs, log, config }: StartupDeps): CommitTrackingLogStore | null {
+function trackingStore({ logs, logger, config }: StartupDeps): CommitTrackingLogStore | null {
   if (isCommitTracking(logs)) return logs;
   if (config.restoreCommittedLogs !== true) return null;
-  log.warn({}, 'restore committed logs enabled but log store does not support it');
+  logger.warn({}, 'restore committed logs enabled but log store does not support it');
   throw ErrIncompatibleLogStore;
 }
 

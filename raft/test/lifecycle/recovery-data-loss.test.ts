@@ -41,7 +41,7 @@ async function survivor(fault: Fault, lastIndex = 4) {
     recoverCluster(config, fsm, store, store, snaps, trans, voters('a'), options);
   const start = async () => {
     const fsm = new ListFSM();
-    const parts = { config, fsm, logs: store, stable: store, snaps, trans, log };
+    const parts = { config, fsm, logs: store, stable: store, snaps, trans, logger: log };
     const state = await readRecoveredState({ ...parts, self: selfOf(config, trans) });
     return { ...state, applied: fsm.applied };
   };

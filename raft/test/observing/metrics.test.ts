@@ -221,7 +221,7 @@ it('creates each instrument only once across leader changes', async () => {
   expect(names).toEqual([...new Set(names)]);
 });
 
-it('includes time spent waiting for the disk in main lane saturation (S197)', async () => {
+it('includes time spent waiting for the disk in main loop saturation (S197)', async () => {
   const { time, leader, others } = await cluster(3);
   const [follower] = others;
   if (follower === undefined) throw new Error('expected a follower');

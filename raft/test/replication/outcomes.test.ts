@@ -41,8 +41,8 @@ async function withBlockedDisk() {
   return { ...cluster, gate, store };
 }
 
-/** A node whose main lane is blocked by an observer. */
-async function withBlockedMainLane(): Promise<
+/** A node whose main loop is blocked by an observer. */
+async function withBlockedMainLoop(): Promise<
   ClusterWithLeader & { readonly release: () => void }
 > {
   const cluster = await startWithLeader(1);
@@ -89,7 +89,7 @@ const cases: Record<string, [() => Promise<Case>, unknown, ApplyOutcome]> = {
   ],
   'is queued when the node is shut down': [
     async () => {
-      const cluster = await withBlockedMainLane();
+      const cluster = await withBlockedMainLoop();
       const future = cluster.raft.apply(x);
       await cluster.time.pass(1);
       cluster.raft.shutdown();
@@ -128,7 +128,7 @@ const cases: Record<string, [() => Promise<Case>, unknown, ApplyOutcome]> = {
   ],
   'times out in the queue': [
     async () => {
-      const cluster = await withBlockedMainLane();
+      const cluster = await withBlockedMainLoop();
       const future = cluster.raft.apply(x, 100);
       await cluster.time.error(future);
       cluster.release();
@@ -226,7 +226,7 @@ const cases: Record<string, [() => Promise<Case>, unknown, ApplyOutcome]> = {
   ],
   'is aborted while queued': [
     async () => {
-      const cluster = await withBlockedMainLane();
+      const cluster = await withBlockedMainLoop();
       const caller = new AbortController();
       const future = cluster.raft.apply(x, { signal: caller.signal });
       await cluster.time.pass(1);

@@ -18,7 +18,7 @@ import {
   peerOf,
   singleEffect,
   step,
-  stepPeerLane,
+  stepPeerLoop,
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { Gate, TestCluster } from '../../../dev/fixtures/runtime.ts';
@@ -55,11 +55,11 @@ describe('a partitioned follower', () => {
     const peer = peerOf(node, 'b');
     const error = new Error('unreachable');
     const known = { peer, round: 1, sentAtMs: 0, receivedAtMs: 0, outcome: { error } };
-    stepPeerLane(node, { kind: 'heartbeatReply', ...known });
+    stepPeerLoop(node, { kind: 'heartbeatReply', ...known });
     expect([peer.heartbeatFailures, peer.failures]).toEqual([1, 0]);
     const sent = { epoch: peer.epoch, prevIndex: 1, count: 1, commitIndex: 0 };
-    stepPeerLane(node, { kind: 'appendReply', ...known, ...sent });
-    stepPeerLane(node, { kind: 'sendFailed', peer, epoch: peer.epoch, error });
+    stepPeerLoop(node, { kind: 'appendReply', ...known, ...sent });
+    stepPeerLoop(node, { kind: 'sendFailed', peer, epoch: peer.epoch, error });
     expect([peer.heartbeatFailures, peer.failures]).toEqual([1, 2]);
   });
 });
@@ -77,8 +77,8 @@ describe('a leader with a gap in its log', () => {
     const peer = peerOf(node, 'b');
     const first = effectsOfKind(out, 'sendAppend').find((effect) => effect.peer === peer);
     if (first === undefined) throw new Error('expected a request to b');
-    stepPeerLane(node, { kind: 'appendSent', peer, epoch: 0, count: 1 });
-    stepPeerLane(node, { kind: 'senderReady', peer, epoch: 0 });
+    stepPeerLoop(node, { kind: 'appendSent', peer, epoch: 0, count: 1 });
+    stepPeerLoop(node, { kind: 'senderReady', peer, epoch: 0 });
     return { node, first };
   }
 
@@ -95,7 +95,7 @@ describe('a leader with a gap in its log', () => {
       // Entries before the gap are sent from the log first.
       expect([next.first, node.terms.termAt(next.first)]).toEqual([lastLog + 1, 1]);
       const { peer, epoch } = next;
-      out = stepPeerLane(node, { kind: 'entriesUnavailable', peer, epoch });
+      out = stepPeerLoop(node, { kind: 'entriesUnavailable', peer, epoch });
     }
     expect(effectsOfKind(out, 'sendSnapshot')).toHaveLength(1);
   });

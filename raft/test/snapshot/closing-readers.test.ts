@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
 import { InmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import { allBytes } from '../../../testing/kit/all-bytes.ts';
@@ -61,14 +61,14 @@ it("closes the file if an FSM abandons the store's own stream", async () => {
   async function restore(reader: ReadCloserWrapper): Promise<void> {
     await reader.wrappedReadCloser()[Symbol.asyncIterator]().next();
   }
-  await restoreFsm({ fsm: { restore }, log: silentLogger }, opened);
+  await restoreFsm({ fsm: { restore }, logger: silentLogger }, opened);
   await expect.poll(() => opened.openFiles.size).toBe(0);
 });
 
 it("closes a custom store's stream that was never read", async () => {
   const { meta } = await openFromFile();
   const [ignored, unread] = [Readable.from([]), Readable.from([])];
-  await restoreFsm({ fsm: { restore() {} }, log: silentLogger }, { meta, reader: ignored });
+  await restoreFsm({ fsm: { restore() {} }, logger: silentLogger }, { meta, reader: ignored });
   await expect.poll(() => ignored.destroyed).toBe(true);
 
   const future = new UserSnapshotFuture();
@@ -79,6 +79,6 @@ it("closes a custom store's stream that was never read", async () => {
 
 it('leaves a borrowed stream for its owner to close', async () => {
   const stream = Readable.from([]);
-  await HeldReader.borrow(stream).release();
+  await ReleasableReader.borrow(stream).release();
   expect(stream.destroyed).toBe(false);
 });

@@ -315,7 +315,7 @@ describe('a restore request', () => {
     const { cluster, time, leader, raft } = await started();
     const fsm = blockRestore(leader);
     const first = raft.restore(metaOf(NEW), bytesOf(NEW));
-    await time.until(() => fsm.waiting === 1, 'the main lane is blocked');
+    await time.until(() => fsm.waiting === 1, 'the main loop is blocked');
     const late = raft.restore(metaOf(['x']), bytesOf(['x']), 50);
     expect(await time.error(late)).toBe(ErrEnqueueTimeout);
     fsm.open();

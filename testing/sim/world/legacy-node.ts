@@ -1,4 +1,4 @@
-import { HeldReader } from '../../../internal/releasable-reader.ts';
+import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import type { MaybePromise } from '../../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../../raft/ports/snapshot.ts';
 import {
@@ -52,7 +52,7 @@ export function legacySnapshotStore(store: SnapshotStore): SnapshotStore {
     list: () => store.list(),
     async open(id) {
       const { meta, reader } = await store.open(id);
-      const held = new HeldReader(reader);
+      const held = new ReleasableReader(reader);
       const next = () => held[Symbol.asyncIterator]().next();
       return {
         meta,
