@@ -120,7 +120,8 @@ describe('Channel constructor', () => {
 });
 
 describe('overrideNotify', () => {
-  it('keeps only the latest value and never blocks (test 152)', () => {
+  // Covers test 152
+  it('keeps only the latest value and never blocks', () => {
     const channel = new Channel<boolean>(1);
     overrideNotify(channel, true);
     overrideNotify(channel, false);

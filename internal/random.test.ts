@@ -14,7 +14,8 @@ describe('seededRandom', () => {
     expect(draw(seededRandom(7), 20)).toEqual(draw(seededRandom(7), 20));
   });
 
-  it('produces different numbers for different seeds (test 147)', () => {
+  // Covers test 147
+  it('produces different numbers for different seeds', () => {
     const firsts = Array.from({ length: 1000 }, (_, seed) => seededRandom(seed).next());
     expect(new Set(firsts).size).toBe(1000);
   });

@@ -20,7 +20,8 @@ function registryWith(...observers: ReturnType<typeof newObserver>[]): Observers
   return registry;
 }
 
-it('delivers and counts only observations that pass the filter (S157)', () => {
+// Covers S157
+it('delivers and counts only observations that pass the filter', () => {
   const channel = new Channel<Observation>(4);
   const observer = newObserver(channel, false, ({ data }) => data.kind === 'RaftState');
   const registry = registryWith(observer);
@@ -32,7 +33,8 @@ it('delivers and counts only observations that pass the filter (S157)', () => {
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([1, 0]);
 });
 
-it('runs the filter but counts nothing when there is no channel (S157)', () => {
+// Covers S157
+it('runs the filter but counts nothing when there is no channel', () => {
   const seen: Observation[] = [];
   const observer = newObserver(null, true, (observation) => seen.push(observation) > 0);
   expect(registryWith(observer).notify(stateChange(RaftState.Follower))).toBeUndefined();
@@ -40,7 +42,8 @@ it('runs the filter but counts nothing when there is no channel (S157)', () => {
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([0, 0]);
 });
 
-it('drops and counts observations when a non-blocking observer is full (S157)', () => {
+// Covers S157
+it('drops and counts observations when a non-blocking observer is full', () => {
   const channel = new Channel<Observation>(1);
   const observer = newObserver(channel, false, null);
   const registry = registryWith(observer);
@@ -50,7 +53,8 @@ it('drops and counts observations when a non-blocking observer is full (S157)', 
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([1, 2]);
 });
 
-it('blocks the node until every blocking observer has the observation (S157)', async () => {
+// Covers S157
+it('blocks the node until every blocking observer has the observation', async () => {
   const channels = [new Channel<Observation>(0), new Channel<Observation>(0)] as const;
   const observers = channels.map((channel) => newObserver(channel, true, null));
   const registry = registryWith(...observers);
@@ -79,7 +83,8 @@ it('unblocks the node when a blocking observer’s channel is closed', async () 
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([0, 2]);
 });
 
-it('registers an observer once and stops notifying it when it is removed (S157)', () => {
+// Covers S157
+it('registers an observer once and stops notifying it when it is removed', () => {
   const observer = newObserver(new Channel<Observation>(9), false, null);
   const registry = registryWith(observer, observer);
   registry.notify(stateChange(RaftState.Leader));
@@ -99,7 +104,8 @@ it('drops the observation when the filter throws', () => {
   expect(other.getNumObserved()).toBe(1);
 });
 
-it('bounds the queue of a blocking observer that is never read (S2, S157)', async () => {
+// Covers S2, S157
+it('bounds the queue of a blocking observer that is never read', async () => {
   const channel = new Channel<Observation>(1);
   const observer = newObserver(channel, true, null);
   const registry = registryWith(observer);

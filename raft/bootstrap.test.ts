@@ -22,7 +22,8 @@ function emptyNode(): { readonly node: TestNode; readonly store: HookedStore } {
 }
 
 describe('bootstrapCluster', () => {
-  it('writes term 1, then the configuration as entry 1 (S18)', async () => {
+  // Covers S18
+  it('writes term 1, then the configuration as entry 1', async () => {
     const { node, store } = emptyNode();
     await bootstrap(node);
     expect(store.writes).toEqual(['CurrentTerm=1', 'store 1-1']);
@@ -33,7 +34,8 @@ describe('bootstrapCluster', () => {
     expect(decodeConfiguration(entry.data ?? new Uint8Array())).toEqual(voters('a', 'b'));
   });
 
-  it('lets a node start and become leader (S13, S18)', async () => {
+  // Covers S13, S18
+  it('lets a node start and become leader', async () => {
     const cluster = new TestCluster();
     const node = cluster.add();
     await bootstrap(node, voters('a'));
@@ -43,7 +45,8 @@ describe('bootstrapCluster', () => {
     await cluster.close();
   });
 
-  it('writes the legacy form for protocol versions below 3 (S18)', async () => {
+  // Covers S18
+  it('writes the legacy form for protocol versions below 3', async () => {
     const { node, store } = emptyNode();
     const config = { ...node.config, protocolVersion: 2, localID: 'a:1' };
     const configuration = new Configuration([{ ...server('a'), id: 'a:1' }]);
@@ -54,7 +57,8 @@ describe('bootstrapCluster', () => {
     expect(decodePeers(entry.data ?? new Uint8Array(), { decodePeer })).toEqual(configuration);
   });
 
-  it('rejects without writing when state already exists (S18)', async () => {
+  // Covers S18
+  it('rejects without writing when state already exists', async () => {
     const { node, store } = emptyNode();
     await bootstrap(node);
     const { writes } = store;
@@ -62,17 +66,19 @@ describe('bootstrapCluster', () => {
     expect(store.writes).toEqual(writes);
   });
 
+  // Covers S18
   it.each([
     ['no servers', new Configuration(), 'need at least one voter'],
     ['no voter', new Configuration([server('a', ServerSuffrage.Nonvoter)]), 'at least one voter'],
     ['a duplicate ID', voters('a', 'a'), 'duplicate ID'],
-  ])('rejects a configuration with %s before writing (S18)', async (_, configuration, text) => {
+  ])('rejects a configuration with %s before writing', async (_, configuration, text) => {
     const { node, store } = emptyNode();
     await expect(bootstrap(node, configuration)).rejects.toThrow(text);
     expect(store.writes).toEqual([]);
   });
 
-  it('rejects an invalid config (S18)', async () => {
+  // Covers S18
+  it('rejects an invalid config', async () => {
     const { node, store } = emptyNode();
     const config = { ...node.config, localID: '' };
     await expect(bootstrap(node, voters('a', 'a'), config)).rejects.toThrow(
@@ -81,10 +87,11 @@ describe('bootstrapCluster', () => {
     expect(store.writes).toEqual([]);
   });
 
+  // Covers S18
   it.each([
     ['CurrentTerm=1', 'failed to save current term: disk is full'],
     ['store 1-1', 'failed to append configuration entry to log: disk is full'],
-  ])('reports which step failed: %s (S18)', async (step, text) => {
+  ])('reports which step failed: %s', async (step, text) => {
     const { node, store } = emptyNode();
     store.onWrite = (what) => {
       if (what === step) throw new Error('disk is full');
@@ -92,7 +99,8 @@ describe('bootstrapCluster', () => {
     await expect(bootstrap(node)).rejects.toThrow(text);
   });
 
-  it('reports a failure to check for existing state (S18, S19)', async () => {
+  // Covers S18, S19
+  it('reports a failure to check for existing state', async () => {
     const { node, store } = emptyNode();
     store.getUint64 = () => {
       throw new Error('corrupt page');

@@ -22,7 +22,8 @@ function validationMessage(changes: object): unknown {
 }
 
 describe('defaultConfig', () => {
-  it('has hashicorp’s values (S6)', () => {
+  // Covers S6
+  it('has hashicorp’s values', () => {
     expect(defaultConfig()).toEqual({
       protocolVersion: 3,
       heartbeatTimeout: 1000,
@@ -50,6 +51,7 @@ describe('defaultConfig', () => {
 });
 
 describe('validateConfig', () => {
+  // Covers S7
   it.each([
     [{ protocolVersion: 0 }, 'ProtocolVersion 0 must be >= 1 and <= 3'],
     [{ protocolVersion: 4 }, 'ProtocolVersion 4 must be >= 1 and <= 3'],
@@ -87,7 +89,7 @@ describe('validateConfig', () => {
       { electionTimeoutMax: 1000 },
       'ElectionTimeoutMax (1s) must be greater than ElectionTimeout (1s)',
     ],
-  ])('rejects %o with a Go-style message (S7)', (changes, message) => {
+  ])('rejects %o with a Go-style message', (changes, message) => {
     expect(validationMessage(changes)).toBe(message);
   });
 

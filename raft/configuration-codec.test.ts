@@ -43,7 +43,8 @@ describe('encodeConfiguration', () => {
 });
 
 describe('decodeConfiguration', () => {
-  it('round-trips a configuration (test 87)', () => {
+  // Covers test 87
+  it('round-trips a configuration', () => {
     expect(decodeConfiguration(encodeConfiguration(three))).toEqual(three);
     expect(decodeConfiguration(encodeConfiguration(new Configuration())).servers).toEqual([]);
   });
@@ -82,7 +83,8 @@ describe('decodeConfiguration', () => {
 });
 
 describe('the legacy peers encoding', () => {
-  it('contains only voter addresses (test 86)', () => {
+  // Covers test 86
+  it('contains only voter addresses', () => {
     const two = new Configuration([
       { suffrage: ServerSuffrage.Voter, id: 'id', address: 'over here' },
       { suffrage: ServerSuffrage.Nonvoter, id: 'n', address: 'not me' },
@@ -93,7 +95,8 @@ describe('the legacy peers encoding', () => {
     ]);
   });
 
-  it('round-trips voters whose ID is their address (test 86)', () => {
+  // Covers test 86
+  it('round-trips voters whose ID is their address', () => {
     const voters = ['a', 'b', 'c'].map((name) => ({
       suffrage: ServerSuffrage.Voter,
       id: name,

@@ -43,14 +43,16 @@ function change(
 }
 
 describe('a configuration', () => {
-  it('is deep-copied by clone() (test 79)', () => {
+  // Covers test 79
+  it('is deep-copied by clone()', () => {
     const clone = mixed.clone();
     expect(clone).toEqual(mixed);
     expect(clone.servers).not.toBe(mixed.servers);
     expect(clone.servers[0]).not.toBe(mixed.servers[0]);
   });
 
-  it('counts only voters as having a vote (test 81)', () => {
+  // Covers test 81
+  it('counts only voters as having a vote', () => {
     expect(['v', 'n', 's', 'unknown'].map((id) => hasVote(mixed, id))).toEqual([
       true,
       false,
@@ -74,7 +76,8 @@ describe('a configuration', () => {
 });
 
 describe('suffrage and change command names', () => {
-  it('match Go, including the fallback for unknown values (S126)', () => {
+  // Covers S126
+  it('match Go, including the fallback for unknown values', () => {
     const suffrages: number[] = [0, 1, 2, 3];
     const named = suffrages.map((n) => serverSuffrageToString(n as ServerSuffrage));
     expect(named).toEqual(['Voter', 'Nonvoter', 'Staging', 'ServerSuffrage']);
@@ -100,6 +103,7 @@ describe('suffrage and change command names', () => {
 });
 
 describe('checkConfiguration', () => {
+  // Covers S128, test 82
   it.each([
     ['an empty server list', [], /^need at least one voter in configuration: {\[\]}$/],
     ['nonvoters only', [server('n', Nonvoter)], /^need at least one voter/],
@@ -115,14 +119,15 @@ describe('checkConfiguration', () => {
       [server('a'), server('b', Nonvoter, 'a:1')],
       /^found duplicate address in .*: a:1$/,
     ],
-  ])('rejects %s (S128, test 82)', (_what, servers, message) => {
+  ])('rejects %s', (_what, servers, message) => {
     const check = () => checkConfiguration(configuration(...servers));
     expect(check).toThrow(RaftError);
     expect(check).toThrow(message);
     expect(check).toThrow(expect.objectContaining({ code: 'ERR_INVALID_CONFIGURATION' }));
   });
 
-  it('accepts one voter and one nonvoter (test 82)', () => {
+  // Covers test 82
+  it('accepts one voter and one nonvoter', () => {
     expect(() =>
       checkConfiguration(configuration(server('a'), server('n', Nonvoter))),
     ).not.toThrow();
@@ -133,6 +138,7 @@ describe('nextConfiguration', () => {
   const id1 = (suffrage: ServerSuffrage, address = 'addr1x') => server('id1', suffrage, address);
   const other = server('id2', Voter, 'addr2');
 
+  // Covers S125, test 83
   it.each<[string, Command, Server[], Server[]]>([
     ['AddVoter: missing', Command.AddVoter, [], [id1(Voter, 'addr1')]],
     ['AddVoter: voter', Command.AddVoter, [voter1], [id1(Voter, 'addr1')]],
@@ -180,14 +186,15 @@ describe('nextConfiguration', () => {
     ['Promote: voter', Command.Promote, [voter1], [voter1]],
     ['Promote: staging', Command.Promote, [id1(Staging)], [id1(Voter)]],
     ['Promote: nonvoter', Command.Promote, [id1(Nonvoter), other], [id1(Nonvoter), other]],
-  ])('applies %s (S125, test 83)', (_what, command, before, after) => {
+  ])('applies %s', (_what, command, before, after) => {
     const current = configuration(...before);
     const next = nextConfiguration(current, 1, change(command));
     expect(next.servers).toEqual(after);
     expect(current.servers).toEqual(before);
   });
 
-  it('rejects a stale prevIndex (S127, test 84)', () => {
+  // Covers S127, test 84
+  it('rejects a stale prevIndex', () => {
     const add = (prevIndex: number) => () =>
       nextConfiguration(
         configuration(other),
@@ -200,7 +207,8 @@ describe('nextConfiguration', () => {
     expect(add(0)().servers).toHaveLength(2);
   });
 
-  it('rejects a change that would produce an invalid configuration (S128, test 85)', () => {
+  // Covers S128, test 85
+  it('rejects a change that would produce an invalid configuration', () => {
     const next =
       (command: Command, ...servers: Server[]) =>
       () =>

@@ -30,7 +30,8 @@ const sentinels = Object.entries(errors).filter(
 );
 
 describe('sentinel errors', () => {
-  it('match Go’s names and messages (S165)', () => {
+  // Covers S165
+  it('match Go’s names and messages', () => {
     const messages = Object.fromEntries(sentinels.map(([name, { message }]) => [name, message]));
     expect(messages).toEqual(texts);
   });
@@ -67,7 +68,8 @@ describe('a sentinel error that the application has modified', () => {
 });
 
 describe('isKeyNotFound', () => {
-  it('matches by identity or by message, as Go does (S116)', () => {
+  // Covers S116
+  it('matches by identity or by message, as Go does', () => {
     expect(isKeyNotFound(errors.ErrKeyNotFound)).toBe(true);
     expect(isKeyNotFound(new Error('not found'))).toBe(true);
     expect(isKeyNotFound(new Error('key not found'))).toBe(false);

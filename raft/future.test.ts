@@ -5,7 +5,8 @@ import { EntryFuture, KnownConfiguration, SettableFuture } from './future.ts';
 const failure = new Error('failed');
 
 describe('a future', () => {
-  it('resolves with its value and a null error on success (S164, test 141)', async () => {
+  // Covers S164, test 141
+  it('resolves with its value and a null error on success', async () => {
     const future = new SettableFuture<string>();
     expect(future.isSettled).toBe(false);
     expect(future.succeed('done')).toBe(true);
@@ -15,7 +16,8 @@ describe('a future', () => {
     expect(await future).toBe('done');
   });
 
-  it('returns the same error on every call after a failure (S164, test 142)', async () => {
+  // Covers S164, test 142
+  it('returns the same error on every call after a failure', async () => {
     const future = new SettableFuture<string>();
     future.fail(failure);
     expect(await future.error()).toBe(failure);
@@ -23,7 +25,8 @@ describe('a future', () => {
     await expect(future).rejects.toBe(failure);
   });
 
-  it('wakes all waiters when it settles (test 143)', async () => {
+  // Covers test 143
+  it('wakes all waiters when it settles', async () => {
     const future = new SettableFuture<number>();
     const waiting = [future.error(), future.error(), future.then((n) => n + 1)];
     setTimeout(() => future.succeed(41), 1);
@@ -43,7 +46,8 @@ describe('a future', () => {
     expect(woken).toEqual(waiting.map((_, i) => i));
   });
 
-  it('settles once and ignores later results (S164)', async () => {
+  // Covers S164
+  it('settles once and ignores later results', async () => {
     const good = new SettableFuture<string>();
     good.succeed('first');
     expect([good.succeed('second'), good.fail(failure)]).toEqual([false, false]);
@@ -65,7 +69,8 @@ describe('a future', () => {
     expect(refused.index()).toBe(0);
   });
 
-  it('causes no unhandled rejection when its failure is ignored (S164)', async () => {
+  // Covers S164
+  it('causes no unhandled rejection when its failure is ignored', async () => {
     const unhandled: unknown[] = [];
     const listen = (reason: unknown) => unhandled.push(reason);
     process.on('unhandledRejection', listen);

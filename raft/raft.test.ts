@@ -29,7 +29,8 @@ function applyMany({ raft }: TestNode, count: number): ApplyFuture[] {
 }
 
 describe('starting and stopping', () => {
-  it('leaves no timers running after shutdown (S161, test 1)', async () => {
+  // Covers S161, test 1
+  it('leaves no timers running after shutdown', async () => {
     const { nodes, time } = await cluster(1);
     await nodes.close();
     const { eventsRun } = time.scheduler;
@@ -37,7 +38,8 @@ describe('starting and stopping', () => {
     expect(time.scheduler.eventsRun).toBe(eventsRun);
   });
 
-  it('rejects every operation after shutdown (S163, test 2)', async () => {
+  // Covers S163, test 2
+  it('rejects every operation after shutdown', async () => {
     const { nodes, time, raft } = await cluster(1);
     await nodes.close();
     const rejected = [
@@ -62,7 +64,8 @@ describe('starting and stopping', () => {
     expect(raft.fatal).toBeNull();
   });
 
-  it('bootstraps three running nodes, and rejects a second bootstrap (S20, test 3)', async () => {
+  // Covers S20, test 3
+  it('bootstraps three running nodes, and rejects a second bootstrap', async () => {
     const nodes = new TestCluster();
     for (let i = 0; i < 3; i += 1) await nodes.add().start();
     nodes.connect();
@@ -81,7 +84,8 @@ describe('starting and stopping', () => {
     await nodes.close();
   });
 
-  it('rejects a bootstrap on a nonvoter (S20, test 4)', async () => {
+  // Covers S20, test 4
+  it('rejects a bootstrap on a nonvoter', async () => {
     const nodes = new TestCluster();
     const node = nodes.add();
     const raft = await node.start();
@@ -95,7 +99,8 @@ describe('starting and stopping', () => {
     await nodes.close();
   });
 
-  it('reports existing state on a node once it has been added (test 7)', async () => {
+  // Covers test 7
+  it('reports existing state on a node once it has been added', async () => {
     const { nodes, time, raft } = await cluster(1);
     const added = nodes.add();
     const exists = () => hasExistingState(added.store, added.store, added.snaps);
@@ -125,7 +130,8 @@ describe('starting and stopping', () => {
 });
 
 describe('applying', () => {
-  it('elects a single node, notifies leaderCh and returns the FSM response (test 9)', async () => {
+  // Covers test 9
+  it('elects a single node, notifies leaderCh and returns the FSM response', async () => {
     const { nodes, time, raft } = await cluster(1);
     expect(await raft.leaderCh().receive()).toEqual({ done: false, value: true });
     const future = raft.apply(utf8('test'));
@@ -135,7 +141,8 @@ describe('applying', () => {
     await nodes.close();
   });
 
-  it('reports the same leader ID and address on all three nodes (test 10, test 11)', async () => {
+  // Covers test 10, test 11
+  it('reports the same leader ID and address on all three nodes', async () => {
     const { nodes, leader } = await cluster(3);
     applyMany(leader, 5);
     await nodes.waitForConvergence(5);
@@ -146,7 +153,8 @@ describe('applying', () => {
     await nodes.close();
   });
 
-  it('rejects commands on a follower (S29, test 29)', async () => {
+  // Covers S29, test 29
+  it('rejects commands on a follower', async () => {
     const { nodes, time, others } = await cluster(3);
     for (const { raft } of others) {
       const future = raft.apply(utf8('x'));
@@ -159,7 +167,8 @@ describe('applying', () => {
     await nodes.close();
   });
 
-  it('applies 100 concurrent commands before a later barrier (S61, test 30, test 33)', async () => {
+  // Covers S61, test 30, test 33
+  it('applies 100 concurrent commands before a later barrier', async () => {
     const { nodes, time, leader, raft } = await cluster(3);
     const futures = applyMany(leader, 100);
     await time.result(raft.barrier());
@@ -182,7 +191,8 @@ describe('applying', () => {
     await nodes.close();
   });
 
-  it('rejects a command that times out in the queue (S55, test 31)', async () => {
+  // Covers S55, test 31
+  it('rejects a command that times out in the queue', async () => {
     const store = new ExtendedHookedStore();
     const config = { maxCommandSize: 2 ** 27 };
     const { nodes, time, leader, raft } = await cluster(1, { store, config });
@@ -235,7 +245,8 @@ describe('applying', () => {
 });
 
 describe('losing the leader or a follower', () => {
-  it('elects a new leader and discards the old leader’s uncommitted entry (test 16)', async () => {
+  // Covers test 16
+  it('elects a new leader and discards the old leader’s uncommitted entry', async () => {
     const { nodes, time, leader, others } = await cluster(3);
     await time.result(leader.raft.apply(utf8('test')));
     await nodes.waitForConvergence(1);
@@ -253,7 +264,8 @@ describe('losing the leader or a follower', () => {
     await nodes.close();
   });
 
-  it('steps down and notifies leaderCh after losing quorum (S51)', async () => {
+  // Covers S51
+  it('steps down and notifies leaderCh after losing quorum', async () => {
     const { nodes, time, leader, raft, others } = await cluster(2);
     await raft.leaderCh().receive();
     nodes.isolate(leader);
@@ -275,7 +287,8 @@ describe('losing the leader or a follower', () => {
     await nodes.close();
   });
 
-  it('catches up a partitioned or restarted follower without an election (test 32)', async () => {
+  // Covers test 32
+  it('catches up a partitioned or restarted follower without an election', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3);
     const [partitioned, restarted] = others;
     if (partitioned === undefined || restarted === undefined)
@@ -294,7 +307,8 @@ describe('losing the leader or a follower', () => {
 });
 
 describe('stats() and toString()', () => {
-  it('reports all of Go’s keys plus cluster_id, as strings (S24, S159)', async () => {
+  // Covers S24, S159
+  it('reports all of Go’s keys plus cluster_id, as strings', async () => {
     const { nodes, time, leader, raft } = await cluster(3);
     await time.result(Promise.all(applyMany(leader, 3)));
     const { term, latest_configuration: servers, cluster_id: clusterID, ...stats } = raft.stats();
@@ -328,7 +342,8 @@ describe('stats() and toString()', () => {
     await nodes.close();
   });
 
-  it('reports last_contact as a duration, "never", or 0 on the leader (S159)', async () => {
+  // Covers S159
+  it('reports last_contact as a duration, "never", or 0 on the leader', async () => {
     const { nodes, time, raft, others } = await cluster(2);
     const [other] = others;
     if (other === undefined) throw new Error('no follower');
@@ -351,7 +366,8 @@ describe('stats() and toString()', () => {
     await nodes.close();
   });
 
-  it('excludes nonvoters from num_peers (S159)', async () => {
+  // Covers S159
+  it('excludes nonvoters from num_peers', async () => {
     const { nodes, time, raft } = await cluster(1);
     const added = nodes.add();
     await added.start();
@@ -370,7 +386,8 @@ describe('stats() and toString()', () => {
     await nodes.close();
   });
 
-  it('formats a node as its address and state (S160)', async () => {
+  // Covers S160
+  it('formats a node as its address and state', async () => {
     const { nodes, leader, raft } = await cluster(1);
     expect(`${raft}`).toBe(`Node at ${leader.address} [Leader]`);
     await nodes.close();

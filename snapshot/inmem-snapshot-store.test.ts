@@ -24,13 +24,15 @@ describe('InmemSnapshotStore', () => {
     it(name, run);
   }
 
-  it('implements SnapshotStore and SnapshotSink (S178, test 108, test 109)', () => {
+  // Covers S178, test 108, test 109
+  it('implements SnapshotStore and SnapshotSink', () => {
     const store: SnapshotStore = newInmemSnapshotStore();
     const sink: SnapshotSink = createSink(newInmemSnapshotStore());
     expect([store.list(), typeof sink.id()]).toEqual([[], 'string']);
   });
 
-  it('lists a snapshot only after it is closed, unlike Go (S178, test 110)', async () => {
+  // Covers S178, test 110
+  it('lists a snapshot only after it is closed, unlike Go', async () => {
     const store = newInmemSnapshotStore({ wallTime: () => new Timestamp(7, 0) });
     const sink = createSink(store);
     await sink.write(utf8('first\n'));
@@ -41,7 +43,8 @@ describe('InmemSnapshotStore', () => {
     expect(store.list()).toMatchObject([{ ...expected, configuration }]);
   });
 
-  it('returns the full data each time a snapshot is opened (S178, test 111)', async () => {
+  // Covers S178, test 111
+  it('returns the full data each time a snapshot is opened', async () => {
     const store = newInmemSnapshotStore();
     const sink = createSink(store);
     await sink.write(utf8('data'));
@@ -63,7 +66,8 @@ describe('InmemSnapshotStore', () => {
     expect(store.list().map(({ index }) => index)).toEqual([20]);
   });
 
-  it('includes the ID in the error for an unknown snapshot (S178)', () => {
+  // Covers S178
+  it('includes the ID in the error for an unknown snapshot', () => {
     expect(() => newInmemSnapshotStore().open('x')).toThrow(
       '[ERR] snapshot: failed to open snapshot id: x',
     );
@@ -78,7 +82,8 @@ describe('DiscardSnapshotStore', () => {
     it(name, run);
   }
 
-  it('accepts writes but stores nothing (S179, test 112, test 113)', async () => {
+  // Covers S179, test 112, test 113
+  it('accepts writes but stores nothing', async () => {
     const store = newDiscardSnapshotStore();
     const port: SnapshotStore = store;
     const sink: SnapshotSink = store.create(1, 10, 3, configuration, 2, addressTransport);

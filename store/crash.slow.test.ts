@@ -156,7 +156,8 @@ async function verify(acknowledged: number, openStore: OpenStore): Promise<void>
 }
 
 describe.each(openers)('%o with SIGKILL', (openStore) => {
-  it('keeps every acknowledged batch and no partial batch after each kill (S167)', async () => {
+  // Covers S167
+  it('keeps every acknowledged batch and no partial batch after each kill', async () => {
     const random = seededRandom(SEED);
     for (let incarnation = 0; incarnation < 6; incarnation += 1) {
       const child = start(process.execPath, [program, 'write', path, '100', openStore.name]);

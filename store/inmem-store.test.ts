@@ -25,7 +25,8 @@ function command(index: number, term: number, size: number): Log {
 }
 
 describe('InmemStore', () => {
-  it('stores entries by reference and is not monotonic (S169, test 40)', () => {
+  // Covers S169, test 40
+  it('stores entries by reference and is not monotonic', () => {
     const store = newInmemStore();
     expect(store).toBeInstanceOf(InmemStore);
     const log = entry(4);
@@ -34,7 +35,8 @@ describe('InmemStore', () => {
     expect(isMonotonicStore(store)).toBe(false);
   });
 
-  it('stores numbers and bytes separately, and throws "not found" only from get (S169)', () => {
+  // Covers S169
+  it('stores numbers and bytes separately, and throws "not found" only from get', () => {
     const store = newInmemStore();
     store.setUint64(utf8('n'), 5);
     expect(() => store.get(utf8('n'))).toThrow(ErrKeyNotFound);
@@ -43,7 +45,8 @@ describe('InmemStore', () => {
     expect(() => store.get(utf8('other'))).toThrow('not found');
   });
 
-  it('treats deletion from an empty log as a no-op (S169)', () => {
+  // Covers S169
+  it('treats deletion from an empty log as a no-op', () => {
     const store = newInmemStore();
     store.deleteRange(0, 0);
     expect([store.firstIndex(), store.lastIndex()]).toEqual([0, 0]);

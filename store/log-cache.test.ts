@@ -62,7 +62,8 @@ function gated(store: LogStore): { store: LogStore; gates: Deferred<void>[] } {
 }
 
 describe('LogCache', () => {
-  it('reads through, writes through and evicts deleted entries (S168, test 95)', async () => {
+  // Covers S168, test 95
+  it('reads through, writes through and evicts deleted entries', async () => {
     const store = newInmemStore();
     const cache = newLogCache(16, store);
     store.storeLogs(entries(1, 32));
@@ -83,7 +84,8 @@ describe('LogCache', () => {
     expect(() => cache.getLog(34)).toThrow(ErrLogNotFound);
   });
 
-  it('does not cache entries that the backing store failed to write (S168, test 96, #460)', async () => {
+  // Covers S168, test 96, #460
+  it('does not cache entries that the backing store failed to write', async () => {
     const store = newInmemStore();
     const failing: LogStore = {
       ...plain(store),
@@ -100,7 +102,8 @@ describe('LogCache', () => {
     expect(() => cache.getLog(5)).toThrow(ErrLogNotFound);
   });
 
-  it('propagates the code and cause of a rejected write (S168)', async () => {
+  // Covers S168
+  it('propagates the code and cause of a rejected write', async () => {
     const full = new RaftError('ERR_STORE_FULL', 'no space');
     const failing = { ...plain(newInmemStore()), storeLogs: () => Promise.reject(full) };
     const cache = newLogCache(4, failing);
@@ -111,14 +114,16 @@ describe('LogCache', () => {
     expect(() => cache.getLog(1)).toThrow(ErrLogNotFound);
   });
 
-  it('requires a positive integer capacity (S168)', () => {
+  // Covers S168
+  it('requires a positive integer capacity', () => {
     for (const capacity of [0, -1, 1.5, Number.NaN]) {
       expect(() => newLogCache(capacity, newInmemStore())).toThrow('capacity must be positive');
     }
     expect(newLogCache(1, newInmemStore())).toBeInstanceOf(LogCache);
   });
 
-  it('is monotonic only if the backing store is (S168, test 40)', () => {
+  // Covers S168, test 40
+  it('is monotonic only if the backing store is', () => {
     const inmem = newInmemStore();
     expect(isMonotonicStore(newLogCache(1, inmem))).toBe(false);
     const monotonic = { ...plain(inmem), isMonotonic: () => true };
@@ -143,7 +148,8 @@ describe('LogCache', () => {
     expect(() => cache.getLogRange?.(4, 8, 1000)).toThrow(ErrLogNotFound);
   });
 
-  it('caches writes by reference at index mod capacity, and never caches misses (S168)', async () => {
+  // Covers S168
+  it('caches writes by reference at index mod capacity, and never caches misses', async () => {
     const store = newInmemStore();
     const cache = newLogCache(4, store);
     const logs = entries(1, 6);

@@ -20,7 +20,8 @@ async function writePeersFile(content: string | Uint8Array): Promise<string> {
 }
 
 describe('readPeersJSON', () => {
-  it('returns one voter per address, using the address as its ID (S196, test 115)', async () => {
+  // Covers S196, test 115
+  it('returns one voter per address, using the address as its ID', async () => {
     const path = await writePeersFile('["10.0.0.7:7001", "10.0.0.8:7001", "10.0.0.9:7001"]\n');
     const { servers } = await readPeersJSON(path);
     expect(servers).toEqual(
@@ -32,19 +33,22 @@ describe('readPeersJSON', () => {
     );
   });
 
-  it('treats null as an empty server list and rejects it (S196, test 114)', async () => {
+  // Covers S196, test 114
+  it('treats null as an empty server list and rejects it', async () => {
     const path = await writePeersFile('null');
     await expect(readPeersJSON(path)).rejects.toThrow('at least one voter');
     await expect(readConfigJSON(path)).rejects.toThrow('at least one voter');
   });
 
-  it('ignores text after the first JSON value (S196)', async () => {
+  // Covers S196
+  it('ignores text after the first JSON value', async () => {
     const path = await writePeersFile(' ["a]\\"", "b"] and this was written by hand: [');
     const { servers } = await readPeersJSON(path);
     expect(servers.map(({ id }) => id)).toEqual(['a]"', 'b']);
   });
 
-  it('replaces invalid UTF-8 with U+FFFD (S196)', async () => {
+  // Covers S196
+  it('replaces invalid UTF-8 with U+FFFD', async () => {
     const path = await writePeersFile(Uint8Array.of(0x5b, 0x22, 0x61, 0xff, 0x22, 0x5d));
     const { servers } = await readPeersJSON(path);
     expect(servers.map(({ id }) => id)).toEqual(['a\ufffd']);
@@ -83,7 +87,8 @@ describe('readPeersJSON', () => {
 });
 
 describe('readConfigJSON', () => {
-  it('parses id, address and the optional non_voter flag (S196, test 116)', async () => {
+  // Covers S196, test 116
+  it('parses id, address and the optional non_voter flag', async () => {
     const path = await writePeersFile(`[
       { "id": "a", "address": "a:1", "non_voter": false },
       { "id": "b", "address": "b:1" },
@@ -97,7 +102,8 @@ describe('readConfigJSON', () => {
     ]);
   });
 
-  it('matches keys case-insensitively, and ignores unknown keys and null values (S196)', async () => {
+  // Covers S196
+  it('matches keys case-insensitively, and ignores unknown keys and null values', async () => {
     const path = await writePeersFile('[{"ID":"a","Address":"a:1","NON_VOTER":null,"zone":"x"}]');
     const { servers } = await readConfigJSON(path);
     expect(servers).toEqual([{ suffrage: Voter, id: 'a', address: 'a:1' }]);

@@ -37,28 +37,32 @@ function newPair(timeout = GENEROUS_MS, consumerCapacity = 16): [InmemTransport,
 }
 
 describe('InmemTransport', () => {
-  it('starts and stops (test 117)', async () => {
+  // Covers test 117
+  it('starts and stops', async () => {
     const [address, transport] = newInmemTransport();
     expect(transport.localAddr()).toBe(address);
     await transport.close();
     await transport.close();
   });
 
-  it('uses the given address, or generates a random one (S198, test 150)', () => {
+  // Covers S198, test 150
+  it('uses the given address, or generates a random one', () => {
     expect(newInmemTransport('a')[0]).toBe('a');
     expect(newInmemTransport()[0]).not.toBe(newInmemTransport()[0]);
     expect(newInmemAddr(seededRandom(1))).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
     expect(newInmemAddr(seededRandom(1))).toBe(newInmemAddr(seededRandom(1)));
   });
 
-  it('implements LoopbackTransport, WithClose and WithPreVote (test 123)', () => {
+  // Covers test 123
+  it('implements LoopbackTransport, WithClose and WithPreVote', () => {
     const [, transport] = newInmemTransport();
     const loopback: LoopbackTransport & Transport = transport;
     expect(supportsClose(loopback)).toBe(true);
     expect(supportsPreVote(loopback)).toBe(true);
   });
 
-  it('times out and dequeues a request that is never consumed (S192, test 124)', async () => {
+  // Covers S192, test 124
+  it('times out and dequeues a request that is never consumed', async () => {
     const [caller, server] = newPair(20, 0);
     const serving = server.consumer().receive();
     const call = caller.appendEntries('id', server.localAddr(), request);
@@ -70,14 +74,16 @@ describe('InmemTransport', () => {
     expect(server.consumer().tryReceive()).toBeUndefined();
   });
 
-  it('rejects with "command timed out" when the peer does not respond (S192)', async () => {
+  // Covers S192
+  it('rejects with "command timed out" when the peer does not respond', async () => {
     const [caller, server] = newPair(20);
     await expect(caller.appendEntries('id', server.localAddr(), request)).rejects.toThrow(
       /^command timed out$/,
     );
   });
 
-  it('times the send and the response separately, allowing 10x for slow RPCs (S192)', async () => {
+  // Covers S192
+  it('times the send and the response separately, allowing 10x for slow RPCs', async () => {
     const time = new VirtualTime();
     const { clock } = time;
     const [, caller] = newInmemTransport('', { clock });
@@ -104,7 +110,8 @@ describe('InmemTransport', () => {
     }
   });
 
-  it('delivers heartbeats to the consumer even if a heartbeat handler is set (S194)', async () => {
+  // Covers S194
+  it('delivers heartbeats to the consumer even if a heartbeat handler is set', async () => {
     const [caller, server] = newPair();
     server.setHeartbeatHandler(() => expect.fail('the heartbeat handler must not be called'));
     const beat = new AppendEntriesRequest({ term: 10, leader: new Uint8Array([1]) });
@@ -113,21 +120,24 @@ describe('InmemTransport', () => {
     expect(await call).toEqual(response);
   });
 
-  it('rejects with "command enqueue timeout" when a pipeline cannot send (S192)', async () => {
+  // Covers S192
+  it('rejects with "command enqueue timeout" when a pipeline cannot send', async () => {
     const [caller, server] = newPair(20, 0);
     const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
     await expect(pipeline.appendEntries(request)).rejects.toThrow(/^command enqueue timeout$/);
     await pipeline.close();
   });
 
-  it('rejects RPCs to an unknown peer (S192)', async () => {
+  // Covers S192
+  it('rejects RPCs to an unknown peer', async () => {
     const [, transport] = newInmemTransport();
     const text = 'failed to connect to peer: nobody';
     await expect(transport.appendEntries('id', 'nobody', request)).rejects.toThrow(text);
     await expect(transport.appendEntriesPipeline('id', 'nobody')).rejects.toThrow(text);
   });
 
-  it('keeps routes one-way, and closes only the pipelines to a disconnected peer (S194)', async () => {
+  // Covers S194
+  it('keeps routes one-way, and closes only the pipelines to a disconnected peer', async () => {
     const [caller, server] = newPair();
     const [other, third] = newInmemTransport();
     caller.connect(other, third);
@@ -161,7 +171,8 @@ describe('InmemTransport', () => {
     await pipeline.close();
   });
 
-  it('passes an error without a response to the pipeline future (S195)', async () => {
+  // Covers S195
+  it('passes an error without a response to the pipeline future', async () => {
     const [caller, server] = newPair();
     const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
     const future = await pipeline.appendEntries(request);
@@ -170,7 +181,8 @@ describe('InmemTransport', () => {
     await pipeline.close();
   });
 
-  it('copies entries so that nodes share no memory (S193)', async () => {
+  // Covers S193
+  it('copies entries so that nodes share no memory', async () => {
     const [caller, server] = newPair();
     const data = new Uint8Array([1, 2]);
     const entry = {

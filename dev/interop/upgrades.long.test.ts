@@ -79,7 +79,8 @@ const PRE_VOTE = [true, false] as const;
 
 describe('a Go cluster without pre-vote', () => {
   describe.each(PRE_VOTE)('with pre-vote %s on the new nodes', (preVote) => {
-    it.each(PRE_VOTE_LEAVE_MODES)('upgrades to quorate using %s (test 164)', async (leaveMode) => {
+    // Covers test 164
+    it.each(PRE_VOTE_LEAVE_MODES)('upgrades to quorate using %s', async (leaveMode) => {
       const cluster = await startAll('go', { preVoteDisabled: true });
       await replaceAll(cluster, { kind: 'ts', config: { preVoteDisabled: !preVote } }, leaveMode);
     });
@@ -88,8 +89,9 @@ describe('a Go cluster without pre-vote', () => {
 
 describe('a quorate cluster', () => {
   describe.each(PRE_VOTE)('with pre-vote %s', (preVote) => {
+    // Covers test 165
     it.each(PRE_VOTE_LEAVE_MODES)(
-      'rolls back to Go without pre-vote using %s (test 165)',
+      'rolls back to Go without pre-vote using %s',
       async (leaveMode) => {
         const cluster = await startAll('ts', { preVoteDisabled: !preVote });
         await replaceAll(cluster, { kind: 'go', config: { preVoteDisabled: true } }, leaveMode);
@@ -99,7 +101,8 @@ describe('a quorate cluster', () => {
 });
 
 describe.each(DIRECTIONS)('from %s to %s', (from, to) => {
-  it('keeps its leader while followers are replaced with new servers (test 166)', async () => {
+  // Covers test 166
+  it('keeps its leader while followers are replaced with new servers', async () => {
     const cluster = await startAll(from, {});
     const leader = await cluster.leader();
     const old = cluster.running();
@@ -118,8 +121,9 @@ describe.each(DIRECTIONS)('from %s to %s', (from, to) => {
     expect(Number(count)).toBeGreaterThanOrEqual(4);
   });
 
+  // Covers test 167
   it.each(['remove-then-stop', 'stop-only', 'transfer-then-stop'] as const)(
-    'replaces nodes in place using %s (test 167)',
+    'replaces nodes in place using %s',
     async (leaveMode) => {
       const cluster = await startAll(from, {});
       await replaceAll(cluster, { kind: to, config: {} }, leaveMode);

@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clampDelayMs, MAX_TIMER_DELAY_MS, systemClock } from './clock.ts';
 
 describe('clampDelayMs', () => {
+  // Covers S25
   it.each([
     [-5, 1],
     [0, 1],
@@ -10,7 +11,7 @@ describe('clampDelayMs', () => {
     [2 ** 31 - 1, MAX_TIMER_DELAY_MS],
     [2 ** 31, MAX_TIMER_DELAY_MS],
     [Number.POSITIVE_INFINITY, MAX_TIMER_DELAY_MS],
-  ])('clamps a delay of %f ms to %f ms for setTimeout (S25)', (delay, clamped) => {
+  ])('clamps a delay of %f ms to %f ms for setTimeout', (delay, clamped) => {
     expect(clampDelayMs(delay)).toBe(clamped);
   });
 });
@@ -43,7 +44,8 @@ describe('systemClock', () => {
     expect(fired).toEqual(['once']);
   });
 
-  it('does not fire immediately if the delay overflows 32 bits (S25)', async () => {
+  // Covers S25
+  it('does not fire immediately if the delay overflows 32 bits', async () => {
     let fired = false;
     const timer = systemClock.setTimer(2 ** 40, () => {
       fired = true;

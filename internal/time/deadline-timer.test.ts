@@ -66,8 +66,10 @@ describe('DeadlineTimer', () => {
   });
 });
 
-describe('DeadlineTimer after a process stall (rule 13)', () => {
-  it('lets a pending message postpone an overdue timer (S54)', async () => {
+// Covers rule 13
+describe('DeadlineTimer after a process stall', () => {
+  // Covers S54
+  it('lets a pending message postpone an overdue timer', async () => {
     const { time, timer, fired } = setUp();
     timer.set(50);
     time.scheduler.schedule(10, () => time.clock.pause());

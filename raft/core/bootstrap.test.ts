@@ -43,7 +43,8 @@ describe('bootstrapping a running node', () => {
     expect(node.configurations).toMatchObject({ latest: three, latestIndex: 1, committedIndex: 0 });
   });
 
-  it('allows the node to start an election (S13)', () => {
+  // Covers S13
+  it('allows the node to start an election', () => {
     const node = fresh();
     campaign(node);
     expect(node.role).toBe(RaftState.Follower);
@@ -74,6 +75,7 @@ describe('bootstrapping a running node', () => {
 
   const nonvoter = new Configuration([server('a', ServerSuffrage.Nonvoter), server('b')]);
   const twice = new Configuration([server('a'), server('b'), server('b')]);
+  // Covers S20
   it.each<[string, NodeState, Configuration, unknown]>([
     ['the node is already bootstrapped', newNode(), three, ErrCantBootstrap],
     ['the node has a later term', fresh({ currentTerm: 2 }), three, ErrCantBootstrap],
@@ -93,14 +95,15 @@ describe('bootstrapping a running node', () => {
     ['an invalid configuration omits the node', fresh(), voters('b', 'b'), ErrNotVoter],
     ['the node is a nonvoter', fresh(), nonvoter, ErrNotVoter],
     ['a server is listed twice', fresh(), twice, { code: 'ERR_INVALID_CONFIGURATION' }],
-  ])('fails without writing when %s (S20)', (_what, node, configuration, error) => {
+  ])('fails without writing when %s', (_what, node, configuration, error) => {
     const before = node.currentTerm;
     const out = bootstrap(node, configuration);
     expect(out.list).toMatchObject([{ kind: 'fail', requestID: 7, error }]);
     expect(node.currentTerm).toBe(before);
   });
 
-  it('always fails on candidates and leaders (S43, S48)', () => {
+  // Covers S43, S48
+  it('always fails on candidates and leaders', () => {
     const node = newNode();
     campaign(node);
     expect(bootstrap(node, voters('z')).list).toMatchObject([{ error: ErrCantBootstrap }]);

@@ -20,7 +20,8 @@ import type { Effects } from './effect.ts';
 import { commitConfiguration, trackConfiguration } from './membership/configuration-entries.ts';
 
 describe('a follower whose heartbeat timer fires', () => {
-  it('restarts the timer after recent leader contact (S26)', () => {
+  // Covers S26
+  it('restarts the timer after recent leader contact', () => {
     const node = newNode();
     node.leaderAddress = 'b:1';
     node.lastContactMs = 1000;
@@ -30,7 +31,8 @@ describe('a follower whose heartbeat timer fires', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, leaderAddress: 'b:1' });
   });
 
-  it('clears the known leader and then starts an election (S30)', () => {
+  // Covers S30
+  it('clears the known leader and then starts an election', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ logger: log });
     node.leaderAddress = 'b:1';
@@ -54,13 +56,15 @@ describe('a follower whose heartbeat timer fires', () => {
     expect(timersOf(campaign(node, 2000))).toContain('election=5500');
   });
 
-  it('starts an election if it never had a leader (S26)', () => {
+  // Covers S26
+  it('starts an election if it never had a leader', () => {
     const node = newNode();
     campaign(node, 0);
     expect(node.role).toBe(RaftState.Candidate);
   });
 
-  it('starts an election one to two timeouts after the last contact (S26)', () => {
+  // Covers S26
+  it('starts an election one to two timeouts after the last contact', () => {
     for (const drawn of [0, 0.75, 1 - Number.EPSILON]) {
       for (const lookedAtMs of [5000, 5001, 5500, 5999]) {
         const node = { ...newNode(), random: { next: () => drawn } };
@@ -86,6 +90,7 @@ describe('a follower’s eligibility to campaign', () => {
   const others = [server('b'), server('c')];
   const nonvoter = new Configuration([...others, server('a', ServerSuffrage.Nonvoter)]);
 
+  // Covers S30, test 19
   it.each([
     ['has no configuration', new Configuration(), 1, 'no known peers, aborting election'],
     [
@@ -102,7 +107,7 @@ describe('a follower’s eligibility to campaign', () => {
       'heartbeat timeout reached, not part of a stable configuration or a non-voter, ' +
         'not triggering a leader election',
     ],
-  ])('logs once and remains a follower if it %s (S30, test 19)', (...row) => {
+  ])('logs once and remains a follower if it %s', (...row) => {
     const [, servers, committedIndex, reason] = row;
     const { log, lines } = recordingLogger();
     const node = newNode({ servers, logger: log });
@@ -178,7 +183,8 @@ describe('a follower’s eligibility to campaign', () => {
     expect(candidacyOf(node).tally.granted).toBe(0);
   });
 
-  it('remains a follower once its removal is committed (S135)', () => {
+  // Covers S135
+  it('remains a follower once its removal is committed', () => {
     const node = newNode({ log: [1, 1], commitIndex: 2 });
     trackConfiguration(node, configurationEntry(2, 1, voters('b', 'c')));
     commitConfiguration(node);
@@ -186,7 +192,8 @@ describe('a follower’s eligibility to campaign', () => {
     expect(node.role).toBe(RaftState.Follower);
   });
 
-  it('campaigns as a voter in an uncommitted configuration (S13, S30, test 19)', () => {
+  // Covers S13, S30, test 19
+  it('campaigns as a voter in an uncommitted configuration', () => {
     const node = newNode({ servers: voters('a', 'b') });
     node.configurations.committedIndex = 0;
     campaign(node);

@@ -27,7 +27,8 @@ import { endLeadership } from './leader.ts';
 import { becomeFollower } from './role.ts';
 
 describe('a new leader', () => {
-  it('notifies observers, replicates, and appends a no-op (S44, S46, S47)', () => {
+  // Covers S44, S46, S47
+  it('notifies observers, replicates, and appends a no-op', () => {
     const servers = [server('a'), server('b'), server('n', ServerSuffrage.Nonvoter)];
     const node = newNode({ servers: new Configuration(servers), log: [1, 1] });
     const { out, leadership } = elect(node);
@@ -49,7 +50,8 @@ describe('a new leader', () => {
     expect(peerTimersOf(out, b)).toEqual(['commit=50']);
   });
 
-  it('commits nothing before an entry of its own term (S45)', () => {
+  // Covers S45
+  it('commits nothing before an entry of its own term', () => {
     const node = newNode({ log: [1, 1, 1] });
     const { leadership } = elect(node);
     expect(leadership.commitment.startIndex).toBe(4);
@@ -57,7 +59,8 @@ describe('a new leader', () => {
     expect(leadership.commitment.match('b', 3)).toBe(false);
   });
 
-  it('appends after the snapshot index when its log is empty (S45)', () => {
+  // Covers S45
+  it('appends after the snapshot index when its log is empty', () => {
     const node = newNode({ log: [], snapshot: { index: 7, term: 1 } });
     const { out } = elect(node);
     expect(singleEffect(out, 'startAppend').entries[0]?.index).toBe(8);
@@ -65,14 +68,16 @@ describe('a new leader', () => {
     expect(first).toMatchObject({ prevIndex: 7, prevTerm: 1, first: 8, last: 8 });
   });
 
-  it('gives the voters a full lease timeout to reply (S47)', () => {
+  // Covers S47
+  it('gives the voters a full lease timeout to reply', () => {
     const { node } = newLeader();
     expect(peerOf(node, 'b').lastContactMs).toBe(0);
   });
 });
 
 describe('a leader that steps down', () => {
-  it('fails all waiting requests in order, and then notifies observers (S49)', () => {
+  // Covers S49
+  it('fails all waiting requests in order, and then notifies observers', () => {
     const { node, leadership } = newLeader({ commitIndex: 1 });
     step(node, { kind: 'propose', proposals: [command] });
     step(node, { kind: 'verify', requestID: 11 });
@@ -127,7 +132,8 @@ describe('a leader that steps down', () => {
 });
 
 describe('a re-elected leader', () => {
-  it('ignores inputs from its previous term as leader (S50)', () => {
+  // Covers S50
+  it('ignores inputs from its previous term as leader', () => {
     const node = newNode({ servers: voters('a', 'b') });
     const { leadership: first } = elect(node);
     becomeFollower(node, at(0), new Effects());

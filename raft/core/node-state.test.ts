@@ -21,7 +21,8 @@ import {
 import { TermIndex } from './term-index.ts';
 
 describe('NodeState constructor', () => {
-  it('copies the initial configurations (test 80)', () => {
+  // Covers test 80
+  it('copies the initial configurations', () => {
     const configurations = noConfigurations();
     const terms = new TermIndex();
     const nothing = { ...newNode(), currentTerm: 0, terms, snapshotIndex: 0, snapshotTerm: 0 };
@@ -64,6 +65,7 @@ describe('NodeState constructor', () => {
 });
 
 describe('lastEntryOf', () => {
+  // Covers S121
   it.each([
     ['the last log entry', [1, 1, 2], 1, { index: 0, term: 0 }, { index: 3, term: 2 }],
     [
@@ -88,7 +90,7 @@ describe('lastEntryOf', () => {
       { index: 3, term: 2 },
     ],
     ['zero for an empty node', [], 1, { index: 0, term: 0 }, { index: 0, term: 0 }],
-  ])('returns %s (S121)', (_what, log, first, snapshot, last) => {
+  ])('returns %s', (_what, log, first, snapshot, last) => {
     const node = newNode({ log, first, snapshot });
     expect(lastEntryOf(node)).toEqual(last);
     expect(lastIndexOf(node)).toBe(last.index);

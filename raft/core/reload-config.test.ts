@@ -29,7 +29,8 @@ const shorter = { heartbeatTimeoutMs: 100 };
 const longer = { heartbeatTimeoutMs: 1500 };
 
 describe('reloading a shorter heartbeat timeout', () => {
-  it('makes a follower check for a leader timeout immediately (S9, test 20)', () => {
+  // Covers S9, test 20
+  it('makes a follower check for a leader timeout immediately', () => {
     const node = newNode();
     step(node, { kind: 'start' });
     setLeader(node, 'b:1', 'b', new Effects());
@@ -41,7 +42,8 @@ describe('reloading a shorter heartbeat timeout', () => {
     expect(node.role).toBe(RaftState.Candidate);
   });
 
-  it('makes a leader send heartbeats immediately, then at the new interval (S9)', () => {
+  // Covers S9
+  it('makes a leader send heartbeats immediately, then at the new interval', () => {
     const { node, leadership } = newLeader();
     for (const { id } of node.configurations.latest.servers) {
       if (id !== 'a') peerOf(node, id).heartbeatInFlight = false;
@@ -54,7 +56,8 @@ describe('reloading a shorter heartbeat timeout', () => {
     expect(leadership.peers.size).toBe(2);
   });
 
-  it('restarts a candidate’s timer only if the election timeout also changed (S9)', () => {
+  // Covers S9
+  it('restarts a candidate’s timer only if the election timeout also changed', () => {
     const node = newNode();
     campaign(node);
     expect(timersOf(reload(node, shorter))).toEqual([]);
@@ -62,7 +65,8 @@ describe('reloading a shorter heartbeat timeout', () => {
     expect(timersOf(out)).toEqual(['election=300']);
   });
 
-  it('restarts a candidate’s timer if an earlier reload changed the election timeout (S9)', () => {
+  // Covers S9
+  it('restarts a candidate’s timer if an earlier reload changed the election timeout', () => {
     const node = newNode({ config: { electionTimeoutMs: 9000 } });
     campaign(node);
     expect(timersOf(reload(node, { electionTimeoutMs: 300 }))).toEqual([]);
@@ -79,11 +83,12 @@ describe('reloading a shorter heartbeat timeout', () => {
 });
 
 describe('reloading other config values', () => {
+  // Covers S9
   it.each<[string, (node: NodeState) => unknown]>([
     ['follower', (node) => step(node, { kind: 'start' })],
     ['candidate', (node) => campaign(node)],
     ['leader', (node) => elect(node)],
-  ])('leaves a %s’s running timers unchanged (S9)', (_role, become) => {
+  ])('leaves a %s’s running timers unchanged', (_role, become) => {
     const node = newNode();
     become(node);
     const out = reload(node, { ...longer, electionTimeoutMs: 9000, trailingLogs: 7 });
@@ -91,7 +96,8 @@ describe('reloading other config values', () => {
     expect(node.config).toMatchObject({ ...longer, electionTimeoutMs: 9000, trailingLogs: 7 });
   });
 
-  it('applies a longer heartbeat timeout when the timer next fires (S9)', () => {
+  // Covers S9
+  it('applies a longer heartbeat timeout when the timer next fires', () => {
     const node = newNode();
     step(node, { kind: 'start' });
     node.lastContactMs = 0;
@@ -102,7 +108,8 @@ describe('reloading other config values', () => {
     expect(node.role).toBe(RaftState.Follower);
   });
 
-  it('applies trailingLogs at the next compaction (S8)', () => {
+  // Covers S8
+  it('applies trailingLogs at the next compaction', () => {
     const node = newNode({ log: [1, 1, 1, 1, 1, 1], commitIndex: 6 });
     reload(node, { trailingLogs: 1 });
     const taken = {

@@ -30,7 +30,8 @@ function leader(): NodeState {
 }
 
 describe('setLeader', () => {
-  it('notifies observers only when the leader’s ID or address changes (S155)', () => {
+  // Covers S155
+  it('notifies observers only when the leader’s ID or address changes', () => {
     const node = newNode();
     expect(effectsOf((out) => setLeader(node, 'b:1', 'b', out)).list).toEqual([
       {
@@ -45,7 +46,8 @@ describe('setLeader', () => {
 });
 
 describe('becoming a follower', () => {
-  it('only clears the known leader if already a follower (S102)', () => {
+  // Covers S102
+  it('only clears the known leader if already a follower', () => {
     const node = newNode();
     setLeader(node, 'b:1', 'b', new Effects());
     const out = effectsOf((effects) => becomeFollower(node, at(5), effects));
@@ -53,7 +55,8 @@ describe('becoming a follower', () => {
     expect(out.timers).toEqual([]);
   });
 
-  it('cancels the election and logs the transition (S28)', () => {
+  // Covers S28
+  it('cancels the election and logs the transition', () => {
     const logged: unknown[] = [];
     const info = (fields: object, text: string) => void logged.push([text, fields]);
     const node = newNode({ logger: { ...recordingLogger().log, info } });
@@ -67,7 +70,8 @@ describe('becoming a follower', () => {
     expect(() => checkInvariants(node)).not.toThrow();
   });
 
-  it('tears down leader state and updates the last contact time (S27)', () => {
+  // Covers S27
+  it('tears down leader state and updates the last contact time', () => {
     const node = leader();
     const out = effectsOf((effects) => becomeFollower(node, at(5), effects));
     expect(kindsOf(out)).toEqual([
@@ -129,7 +133,8 @@ describe('shutting down', () => {
     expect(() => checkInvariants(node)).not.toThrow();
   });
 
-  it('prevents any further role change (S162)', () => {
+  // Covers S162
+  it('prevents any further role change', () => {
     const node = newNode();
     becomeShutdown(node, at(5), new Effects());
     const out = effectsOf((effects) => {

@@ -59,7 +59,8 @@ describe('a node', () => {
 });
 
 describe('committing entries', () => {
-  it('hands each entry to the FSM only once (S65)', () => {
+  // Covers S65
+  it('hands each entry to the FSM only once', () => {
     const node = newNode({ log: [1, 1, 1] });
     const out = new Effects();
     applyCommitted(node, 2, out);
@@ -68,7 +69,8 @@ describe('committing entries', () => {
     expect(node.lastApplied).toBe(2);
   });
 
-  it('ignores a notification that does not advance the commit index (S65)', () => {
+  // Covers S65
+  it('ignores a notification that does not advance the commit index', () => {
     const { node, leadership } = newLeader();
     commitWith(node, 'b', 2);
     const again = step(node, { kind: 'commitAdvanced', leadership });

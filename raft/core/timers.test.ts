@@ -19,7 +19,8 @@ describe('heartbeatIntervalMs', () => {
 });
 
 describe('randomTimeoutMs', () => {
-  it('is at least the base and less than twice the base (S25, test 145)', () => {
+  // Covers S25, test 145
+  it('is at least the base and less than twice the base', () => {
     const draw = (seed: number, baseMs: number) => {
       const waitMs = randomTimeoutMs(seededRandom(seed), baseMs);
       expect(waitMs).toBeGreaterThanOrEqual(baseMs);

@@ -18,7 +18,8 @@ const store: LogStore = {
 };
 
 describe('log entry types', () => {
-  it('have Go’s numbers and names (S203)', () => {
+  // Covers S203
+  it('have Go’s numbers and names', () => {
     const names = [0, 1, 2, 3, 4, 5, 6].map(logTypeToString);
     expect(names).toEqual([
       'LogCommand',
@@ -56,7 +57,8 @@ describe('log store capability detection', () => {
     expect(isRangeReading({ ...store, getLogRange: null } as LogStore)).toBe(false);
   });
 
-  it('treats a store as monotonic only if isMonotonic() returns true (test 40)', () => {
+  // Covers test 40
+  it('treats a store as monotonic only if isMonotonic() returns true', () => {
     const returning = (result: unknown) => ({ ...store, isMonotonic: () => result }) as LogStore;
     expect([true, false, 'yes'].map((result) => isMonotonicStore(returning(result)))).toEqual([
       true,

@@ -40,7 +40,8 @@ describe('FSM capability detection', () => {
 });
 
 describe('Raft states', () => {
-  it('have Go’s numbers and names (S203)', () => {
+  // Covers S203
+  it('have Go’s numbers and names', () => {
     expect(RaftState).toEqual({ Follower: 0, Candidate: 1, Leader: 2, Shutdown: 3 });
     const states: number[] = [0, 1, 2, 3, 4];
     expect(states.map((state) => raftStateToString(state as RaftState))).toEqual([
@@ -68,12 +69,14 @@ describe('a stable store', () => {
     },
   });
 
-  it('has Go’s keys (S170)', () => {
+  // Covers S170
+  it('has Go’s keys', () => {
     const keys = [KEY_CURRENT_TERM, KEY_LAST_VOTE_TERM, KEY_LAST_VOTE_CANDIDATE];
     expect(keys.map(utf8ToString)).toEqual(['CurrentTerm', 'LastVoteTerm', 'LastVoteCand']);
   });
 
-  it('may report a missing key by sentinel, message or zero value (S116)', async () => {
+  // Covers S116
+  it('may report a missing key by sentinel, message or zero value', async () => {
     for (const error of [ErrKeyNotFound, new Error('not found')]) {
       expect(await readUint64(failing(error), KEY_CURRENT_TERM)).toBe(0);
       expect(await readStoredBytes(failing(error), KEY_CURRENT_TERM)).toBeNull();

@@ -39,7 +39,8 @@ function countSettlements(futures: readonly Future<unknown>[]): { readonly count
 hideDefaultLog();
 
 describe('shutdown', () => {
-  it('settles every future exactly once and leaves no timer running (S70, S163)', async () => {
+  // Covers S70, S163
+  it('settles every future exactly once and leaves no timer running', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3);
     nodes.isolate(...others);
     const inFlight = raft.apply(utf8('in flight'));
@@ -91,7 +92,8 @@ describe('shutdown', () => {
     }
   });
 
-  it('never reports a term that was not persisted (rule 7)', async () => {
+  // Covers rule 7
+  it('never reports a term that was not persisted', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, leader, raft } = await cluster(1, { store });
     const term = raft.currentTerm();
@@ -104,7 +106,8 @@ describe('shutdown', () => {
     expect(raft.currentTerm()).toBe(term);
   });
 
-  it('waits for the write in progress and starts no queued write (S161)', async () => {
+  // Covers S161
+  it('waits for the write in progress and starts no queued write', async () => {
     const store = new ExtendedHookedStore();
     const { time, raft } = await cluster(1, { store });
     const gate = new Gate();
@@ -184,7 +187,8 @@ describe('shutdown', () => {
     await time.result(leader.raft.shutdown());
   });
 
-  it('tolerates repeated calls, including through `await using` (S161)', async () => {
+  // Covers S161
+  it('tolerates repeated calls, including through `await using`', async () => {
     const { nodes, time, raft } = await cluster(1);
     const all = Promise.all([raft.shutdown(), raft.shutdown(), raft[Symbol.asyncDispose]()]);
     await time.result(all);
@@ -213,13 +217,15 @@ describe('shutdown', () => {
   });
 });
 
-describe('fail-stop behaviour (rule 1)', () => {
+// Covers rule 1
+describe('fail-stop behaviour', () => {
+  // Covers S57, #163, #503, #683
   it.each([
     ['a follower', 'throws'],
     ['a follower', 'hangs'],
     ['the leader', 'throws'],
     ['the leader', 'hangs'],
-  ])('stops %s whose disk %s (S57, #163, #503, #683)', async (who, how) => {
+  ])('stops %s whose disk %s', async (who, how) => {
     const nodes = new TestCluster();
     const stores = [new ExtendedHookedStore(), new HookedStore(), new ExtendedHookedStore()];
     await nodes.start(3, (i) => ({ store: stores[i] ?? new HookedStore() }));
@@ -260,7 +266,8 @@ describe('fail-stop behaviour (rule 1)', () => {
     await nodes.close();
   });
 
-  it('stops the node, not the process, when the FSM throws (S201)', async () => {
+  // Covers S201
+  it('stops the node, not the process, when the FSM throws', async () => {
     const fsm = new ListFSM();
     const { nodes, time, raft } = await cluster(1, { fsm });
     fsm.onApply = () => {
@@ -273,7 +280,8 @@ describe('fail-stop behaviour (rule 1)', () => {
     await nodes.close();
   });
 
-  it('stops the node when its store is closed while in use (S201)', async () => {
+  // Covers S201
+  it('stops the node when its store is closed while in use', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, raft } = await cluster(1, { store });
     for (const name of ['storeLogs', 'getLog', 'getLogRange', 'setMany', 'replaceTail'] as const) {

@@ -44,7 +44,8 @@ function trackSettled(promise: Promise<unknown>): { isSettled: boolean } {
 }
 
 describe('a heartbeat with a higher term', () => {
-  it('waits until a pending vote is persisted (S4, S100, #695)', async () => {
+  // Covers S4, S100, #695
+  it('waits until a pending vote is persisted', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, node, raft, trans } = await startUnbootstrapped(store);
     const gate = new Gate();
@@ -71,7 +72,8 @@ describe('a heartbeat with a higher term', () => {
     await nodes.close();
   });
 
-  it('makes the leader step down before it appends another entry (S58, #695)', () => {
+  // Covers S58, #695
+  it('makes the leader step down before it appends another entry', () => {
     const { node } = newLeader();
     const request = new AppendEntriesRequest({ rpcHeader: headerOf('b'), term: 9 });
     step(node, { kind: 'appendEntries', request, requestID: 1 });
@@ -81,7 +83,8 @@ describe('a heartbeat with a higher term', () => {
   });
 });
 
-it('stamps entries with the term in which the leader was elected (S58, #695)', () => {
+// Covers S58, #695
+it('stamps entries with the term in which the leader was elected', () => {
   const { node, leadership } = newLeader();
   node.currentTerm = 9;
   const out = step(node, { kind: 'propose', proposals: [command] });
@@ -89,47 +92,46 @@ it('stamps entries with the term in which the leader was elected (S58, #695)', (
 });
 
 describe('a crash while persisting a vote', () => {
+  // Covers S115, #661
   it.each([
     ['with atomic multi-key writes', () => new ExtendedHookedStore()],
     ['with single-key writes', () => new HookedStore()],
-  ])(
-    'never gives the vote to another candidate, in a store %s (S115, #661)',
-    async (_, newStore) => {
-      for (let survive = 0; survive <= 3; survive += 1) {
-        const store = newStore();
-        store.inner.storeLogs([logOf(1, 4), logOf(2, 4)]);
-        store.inner.setMany([
-          { key: utf8('CurrentTerm'), value: 5 },
-          { key: utf8('LastVoteTerm'), value: 5 },
-          { key: utf8('LastVoteCand'), value: utf8('b:1') },
-        ]);
-        const before = await startUnbootstrapped(store);
-        let left = survive;
-        store.onWrite = () => {
-          left -= 1;
-          if (left < 0) throw new Error('crash');
-        };
-        const upToDate = { lastLogIndex: 2, lastLogTerm: 4 };
-        const first = new RequestVoteRequest({ rpcHeader: headerOf('c'), term: 6, ...upToDate });
-        const given = trackSettled(before.trans.requestVote('a', 'a:1', first));
-        await before.time.pass(50);
-        store.onWrite = () => {};
-        if (!given.isSettled) await before.time.result(before.nodes.close());
+  ])('never gives the vote to another candidate, in a store %s', async (_, newStore) => {
+    for (let survive = 0; survive <= 3; survive += 1) {
+      const store = newStore();
+      store.inner.storeLogs([logOf(1, 4), logOf(2, 4)]);
+      store.inner.setMany([
+        { key: utf8('CurrentTerm'), value: 5 },
+        { key: utf8('LastVoteTerm'), value: 5 },
+        { key: utf8('LastVoteCand'), value: utf8('b:1') },
+      ]);
+      const before = await startUnbootstrapped(store);
+      let left = survive;
+      store.onWrite = () => {
+        left -= 1;
+        if (left < 0) throw new Error('crash');
+      };
+      const upToDate = { lastLogIndex: 2, lastLogTerm: 4 };
+      const first = new RequestVoteRequest({ rpcHeader: headerOf('c'), term: 6, ...upToDate });
+      const given = trackSettled(before.trans.requestVote('a', 'a:1', first));
+      await before.time.pass(50);
+      store.onWrite = () => {};
+      if (!given.isSettled) await before.time.result(before.nodes.close());
 
-        // The candidate it voted for in term 5 now campaigns in term 6 with a stale log.
-        const after = await startUnbootstrapped(store);
-        const stale = { lastLogIndex: 1, lastLogTerm: 1 };
-        const second = new RequestVoteRequest({ rpcHeader: headerOf('b'), term: 6, ...stale });
-        const response = after.trans.requestVote('a', 'a:1', second);
-        expect(await after.time.result(response)).toMatchObject({ granted: false });
-        await after.nodes.close();
-      }
-    },
-  );
+      // The candidate it voted for in term 5 now campaigns in term 6 with a stale log.
+      const after = await startUnbootstrapped(store);
+      const stale = { lastLogIndex: 1, lastLogTerm: 1 };
+      const second = new RequestVoteRequest({ rpcHeader: headerOf('b'), term: 6, ...stale });
+      const response = after.trans.requestVote('a', 'a:1', second);
+      expect(await after.time.result(response)).toMatchObject({ granted: false });
+      await after.nodes.close();
+    }
+  });
 });
 
 describe('an unfinished leadership transfer', () => {
-  it('does not block writes once the node is re-elected (S45, #696)', async () => {
+  // Covers S45, #696
+  it('does not block writes once the node is re-elected', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3, {
       config: { electionTimeout: 500 },
     });
@@ -172,7 +174,8 @@ describe('a leader whose disk hangs', () => {
     return { ...cluster, gate, store };
   }
 
-  it('stops after diskTimeout, but not before (#503, #683)', async () => {
+  // Covers #503, #683
+  it('stops after diskTimeout, but not before', async () => {
     const { nodes, time, leader, raft, others, gate } = await startWithHungDisk();
     const future = raft.apply(utf8('x'));
     const read = raft.apply(utf8('y'));
@@ -193,7 +196,8 @@ describe('a leader whose disk hangs', () => {
     await nodes.close();
   });
 
-  it('stays stopped until restarted, even if the disk recovers (#503)', async () => {
+  // Covers #503
+  it('stays stopped until restarted, even if the disk recovers', async () => {
     const { nodes, time, leader, raft, others, gate, store } = await startWithHungDisk();
     raft.apply(utf8('x'));
     await time.until(() => raft.state() === RaftState.Shutdown, 'it stops');
@@ -214,7 +218,8 @@ describe('a leader whose disk hangs', () => {
     await nodes.close();
   });
 
-  it('keeps running if each write finishes within diskTimeout (#503)', async () => {
+  // Covers #503
+  it('keeps running if each write finishes within diskTimeout', async () => {
     const { nodes, time, leader, raft, store } = await startWithHungDisk();
     store.onWrite = () => time.clock.sleep(LIMIT_MS * 0.8);
     for (let i = 0; i < 5; i += 1) expect(await time.error(raft.apply(utf8(`${i}`)))).toBeNull();
@@ -225,7 +230,8 @@ describe('a leader whose disk hangs', () => {
 });
 
 describe('a leader whose snapshot store hangs', () => {
-  it('stops if closing the sink times out during a restore, and is replaced (#503)', async () => {
+  // Covers #503
+  it('stops if closing the sink times out during a restore, and is replaced', async () => {
     const gate = new Gate();
     class HangingSnapshots extends InmemSnapshotStore {
       override create(...args: Parameters<InmemSnapshotStore['create']>) {
@@ -260,7 +266,8 @@ describe('a leader whose snapshot store hangs', () => {
 });
 
 describe('a membership change that cannot be persisted', () => {
-  it('stops the node, which restarts with the old configuration (S130)', async () => {
+  // Covers S130
+  it('stops the node, which restarts with the old configuration', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, leader, raft } = await startWithLeader(1, { store });
     store.onWrite = () => Promise.reject(new Error('disk is full'));
@@ -279,7 +286,8 @@ describe('a membership change that cannot be persisted', () => {
 });
 
 describe('commands queued for the FSM', () => {
-  it('fail with an unknown outcome when the node shuts down (S143)', async () => {
+  // Covers S143
+  it('fail with an unknown outcome when the node shuts down', async () => {
     const fsm = new ListFSM();
     const { time, leader, raft } = await startWithLeader(1, { fsm });
     const gate = new Gate();
@@ -300,7 +308,8 @@ describe('commands queued for the FSM', () => {
 });
 
 describe('verifyLeader with an unreachable follower', () => {
-  it('does not leak pending requests (S69, #291, #292)', async () => {
+  // Covers S69, #291, #292
+  it('does not leak pending requests', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     const [dead] = firstOf(others, 1);
     nodes.isolate(dead);
@@ -319,8 +328,9 @@ describe('verifyLeader with an unreachable follower', () => {
 });
 
 describe('two of three servers', () => {
+  // Covers #472
   it.each([1, 2, 3, 4, 5, 6, 7, 8])(
-    'elect a new leader after the old one stops, seed %i (#472)',
+    'elect a new leader after the old one stops, seed %i',
     async (seed) => {
       const { nodes, time, leader, others } = await startWithLeader(3, {}, seed);
       const [first, second] = firstOf(others, 2);
@@ -333,7 +343,8 @@ describe('two of three servers', () => {
 });
 
 describe('a shutdown', () => {
-  it('completes at any point during a snapshot (#268)', async () => {
+  // Covers #268
+  it('completes at any point during a snapshot', async () => {
     const config = { snapshotThreshold: 1, snapshotInterval: 5, trailingLogs: 0 };
     for (let delayMs = 0; delayMs < 20; delayMs += 1) {
       const { time, raft } = await startWithLeader(1, { config });
@@ -345,7 +356,8 @@ describe('a shutdown', () => {
     }
   });
 
-  it('completes after a leader change while a peer is unresponsive (#312)', async () => {
+  // Covers #312
+  it('completes after a leader change while a peer is unresponsive', async () => {
     const { time, leader, raft, others } = await startWithLeader(3);
     const [paused, next] = firstOf(others, 2);
     expect(await time.error(raft.leadershipTransferToServer(next.id, next.address))).toBeNull();
@@ -362,7 +374,8 @@ describe('a shutdown', () => {
 });
 
 describe('a failed log write', () => {
-  it('stops the node without acknowledging the entries or changing the log (S107, #163)', async () => {
+  // Covers S107, #163
+  it('stops the node without acknowledging the entries or changing the log', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, node, raft, trans } = await startUnbootstrapped(store);
     const send = (fields: object) => {
@@ -388,7 +401,8 @@ describe('a failed log write', () => {
 });
 
 describe('a partitioned leader', () => {
-  it('reports the outcome of a lost write as unknown (S166)', async () => {
+  // Covers S166
+  it('reports the outcome of a lost write as unknown', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     nodes.isolate(leader);
     const lost = raft.apply(utf8('lost'));

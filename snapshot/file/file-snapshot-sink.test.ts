@@ -120,7 +120,8 @@ async function takeSnapshot(store: FileSnapshotStore, index: number): Promise<st
   return sink.id();
 }
 
-it('syncs files and directory, renames, syncs the parent, then reaps (S173, S176)', async () => {
+// Covers S173, S176
+it('syncs files and directory, renames, syncs the parent, then reaps', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);
   const old = await takeSnapshot(store, 10);
@@ -155,7 +156,8 @@ it('syncs the base directory after creating the snapshot directory', async () =>
   ]);
 });
 
-it('leaves a complete snapshot or none, whichever call fails (S173)', async () => {
+// Covers S173
+it('leaves a complete snapshot or none, whichever call fails', async () => {
   const dryRunDisk = new WatchedFileSystem();
   const dryRunStore = await newStore(dryRunDisk);
   await takeSnapshot(dryRunStore, 10);
@@ -201,7 +203,8 @@ it('leaves a complete snapshot if syncing the parent directory fails', async () 
   expect(meta.size).toBe(10);
 });
 
-it('leaks no handle or directory when fsync fails (S174, #714)', async () => {
+// Covers S174, #714
+it('leaks no handle or directory when fsync fails', async () => {
   for (const end of ['close', 'cancel'] as const) {
     const disk = new WatchedFileSystem();
     const store = await newStore(disk);
@@ -278,7 +281,8 @@ it('lets the caller reuse a chunk as soon as write() resolves', async () => {
   expect(Buffer.concat(read).equals(bytes)).toBe(true);
 });
 
-it('returns the same result from a second close() (S173)', async () => {
+// Covers S173
+it('returns the same result from a second close()', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);
   const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);

@@ -89,7 +89,8 @@ const factory: StoreFactory<SnapshotStore> = {
 describe('FileSnapshotStore', () => {
   for (const { name, run } of snapshotStoreConformance(factory)) it(name, run);
 
-  it('implements SnapshotStore and SnapshotSink (test 99, test 100)', async () => {
+  // Covers test 99, test 100
+  it('implements SnapshotStore and SnapshotSink', async () => {
     const store = await openStore();
     const port: SnapshotStore = store;
     const sink: SnapshotSink = await store.create(1, 1, 1, configuration, 1, addressTransport);
@@ -97,14 +98,16 @@ describe('FileSnapshotStore', () => {
     expect(await port.list()).toEqual([]);
   });
 
-  it('creates a snapshot after its parent directory was deleted (test 101)', async () => {
+  // Covers test 101
+  it('creates a snapshot after its parent directory was deleted', async () => {
     const store = await openStore();
     await rm(base, { recursive: true });
     await takeSnapshot(store, 10);
     expect(await indexesOf(store)).toEqual([10]);
   });
 
-  it('lists a snapshot with metadata and bytes once it is closed (S173, test 102)', async () => {
+  // Covers S173, test 102
+  it('lists a snapshot with metadata and bytes once it is closed', async () => {
     const store = await openStore();
     const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
     expect(await store.list()).toEqual([]);
@@ -116,7 +119,8 @@ describe('FileSnapshotStore', () => {
     expect(await textOf(store, sink.id())).toBe('first\nsecond\n');
   });
 
-  it('removes a cancelled snapshot (S174, test 103)', async () => {
+  // Covers S174, test 103
+  it('removes a cancelled snapshot', async () => {
     const store = await openStore();
     const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
     await sink.write(utf8('data'));
@@ -125,14 +129,16 @@ describe('FileSnapshotStore', () => {
     expect(await readdir(pathOf())).toEqual([]);
   });
 
-  it('retains only the configured number of newest snapshots (S176, test 104)', async () => {
+  // Covers S176, test 104
+  it('retains only the configured number of newest snapshots', async () => {
     const store = await openStore(2);
     for (let index = 10; index < 15; index += 1) await takeSnapshot(store, index);
     expect(await indexesOf(store)).toEqual([14, 13]);
     expect(await readdir(pathOf())).toHaveLength(2);
   });
 
-  it('reports an inaccessible or unwritable directory (S171, test 105)', async () => {
+  // Covers S171, test 105
+  it('reports an inaccessible or unwritable directory', async () => {
     await writeFile(base, 'a file where the directory should be');
     await expect(openStore()).rejects.toThrow(/^snapshot path not accessible: /);
     await rm(base);
@@ -140,20 +146,23 @@ describe('FileSnapshotStore', () => {
     await expect(openStore()).rejects.toThrow(/^permissions test failed: /);
   });
 
-  it('creates missing parent directories (S171, test 106)', async () => {
+  // Covers S171, test 106
+  it('creates missing parent directories', async () => {
     base = join(base, 'deep', 'down');
     await openStore();
     expect(await readdir(pathOf())).toEqual([]);
   });
 
-  it('sorts by term before index (S175, test 107, #395)', async () => {
+  // Covers S175, test 107, #395
+  it('sorts by term before index', async () => {
     const store = await openStore();
     await takeSnapshot(store, 204_917, 5);
     await takeSnapshot(store, 130_350, 36);
     expect(await indexesOf(store)).toEqual([130_350, 204_917]);
   });
 
-  it('immediately reaps a new snapshot with a lower term than those retained (S176)', async () => {
+  // Covers S176
+  it('immediately reaps a new snapshot with a lower term than those retained', async () => {
     const store = await openStore(1);
     await takeSnapshot(store, 10, 36);
     await takeSnapshot(store, 20, 5);
@@ -161,7 +170,8 @@ describe('FileSnapshotStore', () => {
     expect(await readdir(pathOf())).toHaveLength(1);
   });
 
-  it('accepts only version 1 and writes to a .tmp directory (S172)', async () => {
+  // Covers S172
+  it('accepts only version 1 and writes to a .tmp directory', async () => {
     const store = await openStore();
     for (const version of [0, 2]) {
       const create = store.create(version, 10, 3, configuration, 2, addressTransport);
@@ -174,12 +184,14 @@ describe('FileSnapshotStore', () => {
     await sink.cancel();
   });
 
-  it.each([0, -1, 1.5, Number.NaN])('rejects a retain count of %s (S171)', async (retain) => {
+  // Covers S171
+  it.each([0, -1, 1.5, Number.NaN])('rejects a retain count of %s', async (retain) => {
     await expect(openStore(retain)).rejects.toThrow('must retain at least one snapshot');
     expect(existsSync(base)).toBe(false);
   });
 
-  it('assigns unique IDs to snapshots with the same index and time (S172, S175)', async () => {
+  // Covers S172, S175
+  it('assigns unique IDs to snapshots with the same index and time', async () => {
     const clock = { wallTime: () => new Timestamp(7, 0) };
     const init = { fileSystem: nodeFileSystem, logger: silentLogger, clock };
     const ids = [await takeSnapshot(await FileSnapshotStore.open(base, 9, init), 10)];
@@ -244,7 +256,8 @@ describe('FileSnapshotStore', () => {
 });
 
 describe('FileSnapshotStore crash and corruption handling', () => {
-  it('removes only its own temporary directories after a crash (S174)', async () => {
+  // Covers S174
+  it('removes only its own temporary directories after a crash', async () => {
     await mkdir(pathOf('3-10-1700000000000.tmp'), { recursive: true });
     await mkdir(pathOf('notes.tmp'));
     await writeFile(pathOf('3-10-1700000000001.tmp'), 'a file');
@@ -267,7 +280,8 @@ describe('FileSnapshotStore crash and corruption handling', () => {
     expect((await reader.list()).map(({ index }) => index)).toEqual([12, 11]);
   });
 
-  it('rejects a checksum mismatch and logs both checksums (S177)', async () => {
+  // Covers S177
+  it('rejects a checksum mismatch and logs both checksums', async () => {
     const { lines, logger } = recordingLogger();
     const store = await openStore(2, logger);
     const id = await takeSnapshot(store, 10, 3, '123456789');
@@ -279,8 +293,9 @@ describe('FileSnapshotStore crash and corruption handling', () => {
     expect(lines.at(-1)).toEqual(['error CRC checksum failed', { stored, computed }]);
   });
 
+  // Covers S177
   it.each(['1234567890', '12345678', ''])(
-    'rejects a state file of the wrong size: %j (S177)',
+    'rejects a state file of the wrong size: %j',
     async (text) => {
       const store = await openStore();
       const id = await takeSnapshot(store, 10, 3, '123456789');
@@ -315,7 +330,8 @@ describe('FileSnapshotStore crash and corruption handling', () => {
     await expect(store.open(id)).rejects.toThrow('expected entry 10 of term 3, got 30 of term 3');
   });
 
-  it('skips unreadable and newer-version snapshots with a warning (S175)', async () => {
+  // Covers S175
+  it('skips unreadable and newer-version snapshots with a warning', async () => {
     const { lines, logger } = recordingLogger();
     const store = await openStore(9, logger);
     const ids = [];
@@ -351,7 +367,8 @@ describe('FileSnapshotStore crash and corruption handling', () => {
     expect((await readdir(pathOf())).sort()).toEqual([newer, next]);
   });
 
-  it('reaps an unreadable snapshot once enough newer ones exist (S176)', async () => {
+  // Covers S176
+  it('reaps an unreadable snapshot once enough newer ones exist', async () => {
     const store = await openStore(2);
     const snapshots = async () => (await readdir(pathOf())).sort();
     const takeCorruptSnapshot = async (index: number) => {

@@ -131,6 +131,7 @@ describe('meta.json', () => {
     });
   });
 
+  // Covers S199
   it.each([
     ['', 'malformed meta.json: '],
     ['null', 'meta must be an object, got null'],
@@ -158,7 +159,7 @@ describe('meta.json', () => {
       '{"Configuration":{"Servers":[{"Suffrage":1,"ID":"a","Addrest":"b"}]}}',
       'Address must be a string, got undefined',
     ],
-  ])('rejects %s (S199)', (text, message) => {
+  ])('rejects %s', (text, message) => {
     expect(() => decodeSnapshotMeta(text)).toThrow(message);
   });
 

@@ -97,7 +97,8 @@ describe('connection pool', () => {
     return new ClientConnection('b:1', stream, systemClock);
   }
 
-  it('returns connections in LIFO order and rejects broken ones (S180)', () => {
+  // Covers S180
+  it('returns connections in LIFO order and rejects broken ones', () => {
     const pool = new ConnectionPool(2);
     const first = idle();
     const second = idle();
@@ -111,7 +112,8 @@ describe('connection pool', () => {
     expect(pool.put(third)).toBe(false);
   });
 
-  it('keeps a connection only after a successful response from the intended server (S180)', async () => {
+  // Covers S180
+  it('keeps a connection only after a successful response from the intended server', async () => {
     const caller = await newTransport();
     const server = await newTransport();
     const poolSizeAfter = async (response: AppendEntriesResponse | null) => {
@@ -130,7 +132,8 @@ describe('connection pool', () => {
 });
 
 describe('ServerAddressProvider', () => {
-  it('resolves the address for every RPC type (S183, test 128, test 129, test 130, test 131)', async () => {
+  // Covers S183, test 128, test 129, test 130, test 131
+  it('resolves the address for every RPC type', async () => {
     const server = await newTransport();
     const serverAddr = () => server.localAddr();
     const caller = await newTransport({ serverAddressProvider: { serverAddr } });
@@ -170,7 +173,8 @@ describe('ServerAddressProvider', () => {
 });
 
 describe('installSnapshot', () => {
-  it('closes its connection after the response (S182)', async () => {
+  // Covers S182
+  it('closes its connection after the response', async () => {
     const caller = await newTransport();
     const server = await newTransport();
     async function* state(): AsyncGenerator<Uint8Array> {
@@ -185,7 +189,8 @@ describe('installSnapshot', () => {
 });
 
 describe('transport timeout', () => {
-  it('applies to dialing (S181)', async () => {
+  // Covers S181
+  it('applies to dialing', async () => {
     const limits: number[] = [];
     const stream: StreamLayer = {
       accept: () => new Promise(() => {}),
@@ -203,7 +208,8 @@ describe('transport timeout', () => {
     expect(limits).toEqual([1234, 1234]);
   });
 
-  it('applies to each pipelined response (S181)', async () => {
+  // Covers S181
+  it('applies to each pipelined response', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock, maxRPCsInFlight: 10 });
     const server = await newTransport();
@@ -219,7 +225,8 @@ describe('transport timeout', () => {
     await pipeline.close();
   });
 
-  it('is disabled when set to 0 (S181)', async () => {
+  // Covers S181
+  it('is disabled when set to 0', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ timeout: 0, clock });
     const server = await newTransport();
@@ -238,7 +245,8 @@ describe('transport timeout', () => {
 });
 
 describe('heartbeats', () => {
-  it('do not wait behind log traffic (S186)', async () => {
+  // Covers S186
+  it('do not wait behind log traffic', async () => {
     const caller = await newTransport({ maxRPCsInFlight: 10 });
     const server = await newTransport();
     server.setHeartbeatHandler((rpc) => rpc.respond(response, null));
@@ -261,7 +269,8 @@ describe('heartbeats', () => {
 describe('numbers beyond 2^53-1', () => {
   const key = `a4${hex(utf8('Term'))}`;
 
-  it('close the connection and log the field name when found in a request (S199)', async () => {
+  // Covers S199
+  it('close the connection and log the field name when found in a request', async () => {
     const lines: string[] = [];
     const error = ({ error: cause }: LogFields, text: string): void => {
       lines.push(`${text}: ${cause instanceof Error ? cause.message : String(cause)}`);
@@ -279,14 +288,16 @@ describe('numbers beyond 2^53-1', () => {
     expect(server.consumer().tryReceive()).toBeUndefined();
   });
 
-  it('fail the RPC when found in a response (S199)', async () => {
+  // Covers S199
+  it('fail the RPC when found in a response', async () => {
     const caller = await newTransport();
     const { address } = await newRawServer(replyWith(`${key}cfffffffffffffffff`));
     await expect(caller.appendEntries('id', address, request)).rejects.toThrow(/^Term: /);
     expect(caller.pooledConnections(address)).toBe(0);
   });
 
-  it('are not sent (S199)', async () => {
+  // Covers S199
+  it('are not sent', async () => {
     const caller = await newTransport();
     const { address, got } = await newRawServer(emptyReply);
     const tooLarge = new RequestVoteRequest({ term: 2 ** 53 });
@@ -312,10 +323,11 @@ describe('timestamp encoding', () => {
   const log = { index: 1, term: 1, type: 0, data: null, extensions: null, appendedAt } as const;
   const append = new AppendEntriesRequest({ term: 1, entries: [log] });
 
+  // Covers #473
   it.each([
     [false, 'af010000000edce5e800075bcd15ffff'],
     [true, 'a81d6f34546553f100'],
-  ])('matches Go with msgpackUseNewTimeFormat %s (#473)', async (isNew, time) => {
+  ])('matches Go with msgpackUseNewTimeFormat %s', async (isNew, time) => {
     const caller = await newTransport({ msgpackUseNewTimeFormat: isNew });
     const { address, got } = await newRawServer(emptyReply);
     await caller.appendEntries('id', address, append);

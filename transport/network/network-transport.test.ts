@@ -60,7 +60,8 @@ async function fillPool(caller: NetworkTransport, server: NetworkTransport): Pro
 }
 
 describe('NetworkTransport connections', () => {
-  it('starts and stops (test 125)', async () => {
+  // Covers test 125
+  it('starts and stops', async () => {
     const transport = await newTransport();
     expect(transport.isShutdown()).toBe(false);
     const closing = transport.close();
@@ -69,7 +70,8 @@ describe('NetworkTransport connections', () => {
     await transport.close();
   });
 
-  it('empties the pool on closeStreams and redials for later RPCs (S187, test 126)', async () => {
+  // Covers S187, test 126
+  it('empties the pool on closeStreams and redials for later RPCs', async () => {
     const caller = await newTransport();
     const server = await newTransport();
     await fillPool(caller, server);
@@ -80,14 +82,16 @@ describe('NetworkTransport connections', () => {
     expect(caller.pooledConnections(server.localAddr())).toBe(3);
   });
 
-  it.each([0, 2, 3])('pools at most maxPool = %i connections (S180, test 136)', async (n) => {
+  // Covers S180, test 136
+  it.each([0, 2, 3])('pools at most maxPool = %i connections', async (n) => {
     const caller = await newTransport({ maxPool: n });
     const server = await newTransport();
     await fillPool(caller, server);
     expect(caller.pooledConnections(server.localAddr())).toBe(n);
   });
 
-  it('removes an idle connection from the pool as soon as the peer closes it (S180)', async () => {
+  // Covers S180
+  it('removes an idle connection from the pool as soon as the peer closes it', async () => {
     const caller = await newTransport();
     const server = await newTransport();
     await fillPool(caller, server);
@@ -95,7 +99,8 @@ describe('NetworkTransport connections', () => {
     await until(() => caller.pooledConnections(server.localAddr()) === 0);
   });
 
-  it('dials the address returned by a sync or async address provider (S183)', async () => {
+  // Covers S183
+  it('dials the address returned by a sync or async address provider', async () => {
     const server = await newTransport();
     for (const serverAddr of [() => server.localAddr(), async () => server.localAddr()]) {
       const caller = await newTransport({ serverAddressProvider: { serverAddr } });
@@ -105,7 +110,8 @@ describe('NetworkTransport connections', () => {
     }
   });
 
-  it('warns and uses the fallback address when the address provider throws (S183)', async () => {
+  // Covers S183
+  it('warns and uses the fallback address when the address provider throws', async () => {
     const warnings: string[] = [];
     const logger = { ...silentLogger, warn: (_f: object, text: string) => warnings.push(text) };
     const serverAddr = () => {
@@ -119,13 +125,15 @@ describe('NetworkTransport connections', () => {
     expect(warnings).toEqual(['unable to get address for server, using fallback address']);
   });
 
-  it('uses the address provider in encodePeer (S183, test 135)', async () => {
+  // Covers S183, test 135
+  it('uses the address provider in encodePeer', async () => {
     const serverAddr = () => 'localhost:11111';
     const transport = await newTransport({ serverAddressProvider: { serverAddr } });
     expect(transport.decodePeer(transport.encodePeer('id', 'a:1'))).toBe('localhost:11111');
   });
 
-  it('delivers heartbeats to the handler instead of the consumer (S185, test 127)', async () => {
+  // Covers S185, test 127
+  it('delivers heartbeats to the handler instead of the consumer', async () => {
     const caller = await newTransport();
     const server = await newTransport();
     const handled: RPC[] = [];
@@ -152,7 +160,8 @@ describe('NetworkTransport connections', () => {
 });
 
 describe('NetworkTransport pipeline', () => {
-  it('fails futures when the receiver calls closeStreams (S187, test 132)', async () => {
+  // Covers S187, test 132
+  it('fails futures when the receiver calls closeStreams', async () => {
     for (const isClosing of [true, false]) {
       const caller = await newTransport();
       const server = await newTransport();
@@ -184,15 +193,17 @@ describe('NetworkTransport pipeline', () => {
     }
   });
 
-  it('is unsupported when maxRPCsInFlight is 1 (S189, test 133)', async () => {
+  // Covers S189, test 133
+  it('is unsupported when maxRPCsInFlight is 1', async () => {
     const caller = await newTransport({ maxRPCsInFlight: 1 });
     await expect(caller.appendEntriesPipeline('id', 'any:1')).rejects.toBe(
       ErrPipelineReplicationNotSupported,
     );
   });
 
+  // Covers S189, test 133
   it.each([0, 2, 10])(
-    'blocks the send that fills the pipeline when maxRPCsInFlight is %i (S189, test 133)',
+    'blocks the send that fills the pipeline when maxRPCsInFlight is %i',
     async (max) => {
       const caller = await newTransport({ maxRPCsInFlight: max });
       const server = await newTransport();
@@ -213,7 +224,8 @@ describe('NetworkTransport pipeline', () => {
     },
   );
 
-  it('times out a blocked send when the consumer stops reading (S85, #612, #611)', async () => {
+  // Covers S85, #612, #611
+  it('times out a blocked send when the consumer stops reading', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock, maxRPCsInFlight: 2 });
     const server = await newTransport();
@@ -227,7 +239,8 @@ describe('NetworkTransport pipeline', () => {
     await pipeline.close();
   });
 
-  it('rejects a blocked send when the connection or pipeline closes (S85, #612, #611)', async () => {
+  // Covers S85, #612, #611
+  it('rejects a blocked send when the connection or pipeline closes', async () => {
     for (const end of ['connection', 'pipeline']) {
       const caller = await newTransport({ maxRPCsInFlight: 2 });
       const server = await newTransport();
@@ -248,7 +261,8 @@ describe('NetworkTransport pipeline', () => {
 });
 
 describe('NetworkTransport timeouts', () => {
-  it('times out an RPC with no response and discards its connection (S180, S181)', async () => {
+  // Covers S180, S181
+  it('times out an RPC with no response and discards its connection', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock });
     const server = await newTransport();
@@ -261,7 +275,8 @@ describe('NetworkTransport timeouts', () => {
     late.respond(response, null);
   });
 
-  it('scales the snapshot timeout with the snapshot size (S182)', async () => {
+  // Covers S182
+  it('scales the snapshot timeout with the snapshot size', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock });
     const server = await newTransport();
@@ -277,7 +292,8 @@ describe('NetworkTransport timeouts', () => {
     await expect(call).rejects.toMatchObject({ code: 'ERR_TRANSPORT_TIMEOUT' });
   });
 
-  it('times out a snapshot whose source hangs (S182)', async () => {
+  // Covers S182
+  it('times out a snapshot whose source hangs', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock });
     const server = await newTransport();
@@ -294,10 +310,11 @@ describe('NetworkTransport timeouts', () => {
 });
 
 describe('snapshot size mismatch', () => {
+  // Covers #651
   it.each([
     [12, 'expected a snapshot of 10 bytes, got more'],
     [8, 'expected a snapshot of 10 bytes, got 8'],
-  ])('fails on both sides when %i bytes are sent instead of 10 (#651)', async (size, message) => {
+  ])('fails on both sides when %i bytes are sent instead of 10', async (size, message) => {
     const caller = await newTransport();
     const server = await newTransport();
     async function* state(): AsyncGenerator<Uint8Array> {
@@ -319,7 +336,8 @@ describe('snapshot size mismatch', () => {
 });
 
 describe('NetworkTransport.close', () => {
-  it('rejects dialing, in-flight and pipelined RPCs, and leaks no timers (S187)', async () => {
+  // Covers S187
+  it('rejects dialing, in-flight and pipelined RPCs, and leaks no timers', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock, maxRPCsInFlight: 2 });
     const server = await newTransport();

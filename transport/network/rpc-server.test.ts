@@ -8,7 +8,8 @@ import { NetworkTransport } from './network-transport.ts';
 import { newNetworkTransport, newNetworkTransportWithConfig } from './new-network-transport.ts';
 
 describe('accept loop', () => {
-  it('backs off exponentially from 5 ms to 1 s when accept fails (S188, test 137)', async () => {
+  // Covers S188, test 137
+  it('backs off exponentially from 5 ms to 1 s when accept fails', async () => {
     const clock = new ManualClock();
     const lines: string[] = [];
     const attempts = new Channel<void>(100);
@@ -40,7 +41,8 @@ describe('accept loop', () => {
     expect(clock.pending).toBe(0);
   });
 
-  it('resets the backoff after a successful accept (S188)', async () => {
+  // Covers S188
+  it('resets the backoff after a successful accept', async () => {
     const clock = new ManualClock();
     let calls = 0;
     const stream: StreamConnection = {

@@ -119,7 +119,8 @@ const ok = (term: number) => new AppendEntriesResponse({ term });
 const turn = () => new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
 
 describe('ServerConnection requests', () => {
-  it('delivers requests concurrently and writes responses in request order (S184)', async () => {
+  // Covers S184
+  it('delivers requests concurrently and writes responses in request order', async () => {
     connection.received(concatBytes([append(1), append(2), append(3)]));
     const [first, second, third] = takeRequests();
     third?.respond(ok(3), null);
@@ -237,7 +238,8 @@ describe('ServerConnection snapshots', () => {
     expect(terms(takeRequests())).toEqual([2]);
   });
 
-  it('discards the rest of a snapshot after an early response, then reads the next request (S119)', async () => {
+  // Covers S119
+  it('discards the rest of a snapshot after an early response, then reads the next request', async () => {
     connection.received(concatBytes([snapshotOf(10), utf8('12345')]));
     const rpc = takeRequest();
     rpc.respond(done, null);
@@ -312,6 +314,7 @@ describe('ServerConnection snapshots', () => {
 describe('ServerConnection closing', () => {
   const lines = () => errors.map(([{ error }, message]) => [message, String(error)]);
 
+  // Covers S184
   it.each([
     ['an unknown RPC type', [9, 0x80], 'unknown rpc type 9'],
     ['a body that is not a struct', [0, 0xa1], 'expected a struct as a map or an array, got 0xa1'],
@@ -322,7 +325,7 @@ describe('ServerConnection closing', () => {
     ],
     ['an oversized length prefix', [0, 0xdd, 255, 255, 255, 255], 'expected a message of at most'],
     ['a field of the wrong type', [0, 0x81, 0xa4, 84, 101, 114, 109, 0xa0], 'Term: expected a'],
-  ])('closes and logs one error on %s (S184)', (_what, garbage, text) => {
+  ])('closes and logs one error on %s', (_what, garbage, text) => {
     connection.received(new Uint8Array([...garbage, ...append(1)]));
     connection.received(append(2));
     expect(lines()).toEqual([['failed to decode incoming command', expect.stringContaining(text)]]);
@@ -330,13 +333,15 @@ describe('ServerConnection closing', () => {
     expect(takeRequests()).toEqual([]);
   });
 
-  it('logs nothing on EOF between requests (S184)', () => {
+  // Covers S184
+  it('logs nothing on EOF between requests', () => {
     connection.ended();
     expect(stream.events).toEqual(['end']);
     expect(errors).toEqual([]);
   });
 
-  it('logs one error on EOF in the middle of a request (S184)', () => {
+  // Covers S184
+  it('logs one error on EOF in the middle of a request', () => {
     connection.received(append(1).slice(0, -1));
     connection.ended();
     expect(lines()).toEqual([
@@ -369,7 +374,8 @@ describe('ServerConnection closing', () => {
     expect(stream.events).toEqual(['destroy']);
   });
 
-  it('sends pending responses but accepts no new requests while draining (S187)', async () => {
+  // Covers S187
+  it('sends pending responses but accepts no new requests while draining', async () => {
     connection.received(encodeRequest(new TimeoutNowRequest({})));
     connection.drain();
     connection.received(append(2));

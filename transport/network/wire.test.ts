@@ -300,7 +300,8 @@ describe('reply codec', () => {
     return buffer;
   }
 
-  it('preserves the error message verbatim (S190)', () => {
+  // Covers S190
+  it('preserves the error message verbatim', () => {
     const error = new Error('100%d of it: ünïcode %!s(MISSING)');
     const decoder = encodeReply({ error, response: null }).takeValues(VALUES_PER_REPLY);
     const reply = readRPCReply(decoder ?? expect.fail(), readRequestVoteResponse);

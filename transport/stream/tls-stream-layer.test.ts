@@ -138,7 +138,8 @@ describe('TLS transport with a shared CA', () => {
     old.destroy();
   });
 
-  it('enables no-delay and keep-alive on both ends (S191)', async () => {
+  // Covers S191
+  it('enables no-delay and keep-alive on both ends', async () => {
     const probe = net.connect({ port: 1, lookup: () => {} });
     const prototype: TCPHandle = Object.getPrototypeOf(Reflect.get(probe, '_handle'));
     probe.destroy();

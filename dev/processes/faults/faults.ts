@@ -97,7 +97,8 @@ export const faults = {
     await terminate(cluster, id);
     await cluster.start(id);
   },
-  'no fault (test 155)': async ({ clients }) => clients.waitForProgress(100),
+  // Covers test 155
+  'no fault': async ({ clients }) => clients.waitForProgress(100),
   'kill -9': async (context) => {
     const ids = pickNodes(context, randomInteger(context.random, 1, 2));
     await Promise.all(ids.map((id) => context.cluster.stop(id)));
@@ -112,14 +113,16 @@ export const faults = {
   SIGSTOP: readFromPaused,
   'SIGSTOP of the leader, until the others serve': pauseLeader,
   'SIGTERM of the leader': terminateLeader,
-  'slow votes (test 156, test 157)': async (context) => {
+  // Covers test 156, test 157
+  'slow votes': async (context) => {
     const links = pickNodes(context, 2).flatMap((id) => context.cluster.linksOf(id));
     await disruptLinks(links, 'open', randomInteger(context.random, 1000, 2000));
   },
   'slow links': ({ cluster, random }) =>
     disruptLinks(cluster.links(), 'open', randomInteger(random, 20, 150)),
   'stalled links': ({ cluster }, id) => disruptLinks(cluster.linksOf(id), 'stalled'),
-  'a partition of the leader and up to two more (test 158)': async (context) => {
+  // Covers test 158
+  'a partition of the leader and up to two more': async (context) => {
     const { cluster, random } = context;
     const isolated = [
       (await cluster.currentLeader()) ?? 'n1',
@@ -133,7 +136,8 @@ export const faults = {
       'cut',
     );
   },
-  'a follower is added and removed (test 159, test 160)': async (context) => {
+  // Covers test 159, test 160
+  'a follower is added and removed': async (context) => {
     const { cluster } = context;
     await cluster.start('spare');
     await addMember(cluster, 'spare');
@@ -142,16 +146,19 @@ export const faults = {
     await cluster.stop('spare');
     cluster.replace('spare', 'ts');
   },
-  'the leader is removed (test 161)': async (context) =>
+  // Covers test 161
+  'the leader is removed': async (context) =>
     replaceMember(context, await context.cluster.leader()),
-  'a partitioned node is removed (test 162)': async (context, id) => {
+  // Covers test 162
+  'a partitioned node is removed': async (context, id) => {
     for (const link of context.cluster.linksOf(id)) link.set('cut');
     await removeMember(context.cluster, id);
     for (const link of context.cluster.links()) link.set('open');
     await sleep(OUTAGE_MS / 2);
     await replaceMember(context, id);
   },
-  'leadership transfers (test 163)': async (context) => {
+  // Covers test 163
+  'leadership transfers': async (context) => {
     for (let time = 0; time < 4; time += 1) {
       await context.clients.waitForProgress(20);
       const leader = await context.cluster.leader();

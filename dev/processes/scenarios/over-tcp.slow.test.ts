@@ -30,7 +30,8 @@ async function join(cluster: ProcessCluster, ids: readonly string[]): Promise<vo
   }
 }
 
-it('loses no commands while a TCP cluster gains and loses servers (test 77)', async () => {
+// Covers test 77
+it('loses no commands while a TCP cluster gains and loses servers', async () => {
   const cluster = await startCluster([spec('n0')]);
   await apply100(cluster, 10, 100);
   await cluster.request('n0', 'snapshot');

@@ -25,7 +25,8 @@ import { RaftState } from '../../state.ts';
 const noPreVote = { config: { preVote: false } };
 
 describe('a candidate', () => {
-  it('saves its term and its own vote before it sends requests (S37)', () => {
+  // Covers S37
+  it('saves its term and its own vote before it sends requests', () => {
     const node = newNode({ ...noPreVote, log: [1, 3], currentTerm: 4 });
     const out = campaign(node);
     const candidacy = candidacyOf(node);
@@ -56,7 +57,8 @@ describe('a candidate', () => {
     expect(effectsOfKind(out, 'sendVote').map(({ to }) => to.id)).toEqual(['b', 'c']);
   });
 
-  it('sends the snapshot’s index and term when its log is empty (S37, S121)', () => {
+  // Covers S37, S121
+  it('sends the snapshot’s index and term when its log is empty', () => {
     const out = campaign(newNode({ ...noPreVote, log: [], snapshot: { index: 8, term: 3 } }));
     expect(effectsOfKind(out, 'sendVote')[0]?.request).toMatchObject({
       lastLogIndex: 8,
@@ -64,7 +66,8 @@ describe('a candidate', () => {
     });
   });
 
-  it('becomes leader immediately if it is the only voter (S42)', () => {
+  // Covers S42
+  it('becomes leader immediately if it is the only voter', () => {
     const node = newNode({ servers: voters('a') });
     const out = campaign(node);
     expect(kindsOf(out)).toEqual([
@@ -80,7 +83,8 @@ describe('a candidate', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  it('logs each step (S32)', () => {
+  // Covers S32
+  it('logs each step', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ logger: log });
     campaign(node);
@@ -99,7 +103,8 @@ describe('a candidate', () => {
 });
 
 describe('RequestVote replies', () => {
-  it('wins on a majority, reporting the state change before the leader change (S40)', () => {
+  // Covers S40
+  it('wins on a majority, reporting the state change before the leader change', () => {
     const node = newNode(noPreVote);
     campaign(node);
     const out = voteFrom(node, 'b', true);
@@ -112,7 +117,8 @@ describe('RequestVote replies', () => {
     expect(node.candidacy).toBeNull();
   });
 
-  it('counts each voter once (S38)', () => {
+  // Covers S38
+  it('counts each voter once', () => {
     const node = newNode({ ...noPreVote, servers: voters('a', 'b', 'c', 'd', 'e') });
     campaign(node);
     voteFrom(node, 'b', true);
@@ -130,7 +136,8 @@ describe('RequestVote replies', () => {
     expect(candidacyOf(node).tally).toMatchObject({ granted: 1, refused: 1 });
   });
 
-  it('steps down and persists the term on seeing a newer term (S38)', () => {
+  // Covers S38
+  it('steps down and persists the term on seeing a newer term', () => {
     const node = newNode(noPreVote);
     campaign(node);
     const out = voteFrom(node, 'b', false, 7);
@@ -142,7 +149,8 @@ describe('RequestVote replies', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, currentTerm: 7, candidacy: null });
   });
 
-  it('counts an RPC error as a rejection (S38)', () => {
+  // Covers S38
+  it('counts an RPC error as a rejection', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ ...noPreVote, logger: log });
     campaign(node);
@@ -153,7 +161,8 @@ describe('RequestVote replies', () => {
     expect(lines.at(-1)).toBe('error: failed to make requestVote RPC');
   });
 
-  it('ignores replies to an earlier candidacy, even with a newer term (S39)', () => {
+  // Covers S39
+  it('ignores replies to an earlier candidacy, even with a newer term', () => {
     const node = newNode({ ...noPreVote, servers: voters('a', 'b', 'c', 'd', 'e') });
     campaign(node);
     const old = candidacyOf(node);
@@ -203,7 +212,8 @@ describe('election timeout', () => {
     expect(lines).toContain('warn: Election timeout reached, restarting election');
   });
 
-  it('returns to the pre-vote phase even if the term was already incremented (S35)', () => {
+  // Covers S35
+  it('returns to the pre-vote phase even if the term was already incremented', () => {
     const node = newNode();
     campaign(node);
     preVoteFrom(node, 'b', true);
@@ -212,7 +222,8 @@ describe('election timeout', () => {
     expect(node.currentTerm).toBe(2);
   });
 
-  it('retries a leadership transfer election as a normal election (S31)', () => {
+  // Covers S31
+  it('retries a leadership transfer election as a normal election', () => {
     const node = newNode();
     receiveTimeoutNow(node);
     const out = step(node, { kind: 'timer', timer: 'election' });
@@ -229,7 +240,8 @@ describe('election timeout', () => {
 });
 
 describe('a non-voting candidate', () => {
-  it('does not vote for itself, but may win (S41)', () => {
+  // Covers S41
+  it('does not vote for itself, but may win', () => {
     const servers = new Configuration([
       server('b'),
       server('c'),

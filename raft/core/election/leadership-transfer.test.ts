@@ -89,6 +89,7 @@ function failed(code: string, message: RegExp, requestID = REQUEST_ID) {
 }
 
 describe('pickServer', () => {
+  // Covers test 54
   it.each([
     [{}, undefined],
     [{ a: 9 }, 'a'],
@@ -97,7 +98,7 @@ describe('pickServer', () => {
     [{ a: 7, b: 11, c: 8 }, 'b'],
     [{ b: 8, a: 8 }, 'b'],
   ])(
-    'given match indexes %o, picks %s: the highest, or the first in a tie (test 54)',
+    'given match indexes %o, picks %s: the highest, or the first in a tie',
     (matchIndexes, picked) => {
       const { node, leadership } = newLeader({
         id: 'z',
@@ -114,7 +115,8 @@ describe('pickServer', () => {
     expect(pickServer(node, leadershipOf(node), at(0))?.server.id).toBe('c');
   });
 
-  it('skips nonvoters (test 65, #398)', () => {
+  // Covers test 65, #398
+  it('skips nonvoters', () => {
     const servers = new Configuration([server('a'), server('b', ServerSuffrage.Nonvoter)]);
     const { node } = newLeader({ servers });
     expect(transfer(node, null).list).toEqual([
@@ -137,7 +139,8 @@ describe('pickServer', () => {
 });
 
 describe('a leadership transfer', () => {
-  it('sends TimeoutNow to a server that has every entry, at the given address (S90)', () => {
+  // Covers S90
+  it('sends TimeoutNow to a server that has every entry, at the given address', () => {
     const node = stableLeader();
     expect(timersOf(transfer(node))).toEqual(['transfer=2000']);
     const out = receiveReply(node);
@@ -156,7 +159,8 @@ describe('a leadership transfer', () => {
     expect(leadershipOf(node).transfer?.phase).toBe('catching-up');
   });
 
-  it('replicates all entries to the target before sending TimeoutNow (S83, S91)', () => {
+  // Covers S83, S91
+  it('replicates all entries to the target before sending TimeoutNow', () => {
     const node = stableLeader();
     step(node, { kind: 'propose', proposals: [command, command] });
     expect(effectsOfKind(transfer(node), 'sendTimeoutNow')).toEqual([]);
@@ -169,7 +173,8 @@ describe('a leadership transfer', () => {
     expect(effectsOfKind(receiveReply(node), 'sendTimeoutNow')).toEqual([]);
   });
 
-  it('picks a target if none is specified (S90)', () => {
+  // Covers S90
+  it('picks a target if none is specified', () => {
     const node = stableLeader();
     expect(singleEffect(runUntilTimeoutNow(node, null), 'sendTimeoutNow')).toMatchObject({
       id: 'b',
@@ -177,7 +182,8 @@ describe('a leadership transfer', () => {
     });
   });
 
-  it('rejects writes while in progress but still serves verifyLeader (S60, test 63, #581)', () => {
+  // Covers S60, test 63, #581
+  it('rejects writes while in progress but still serves verifyLeader', () => {
     const node = stableLeader();
     transfer(node);
     const error = ErrLeadershipTransferInProgress;
@@ -189,25 +195,28 @@ describe('a leadership transfer', () => {
     expect(effectsOfKind(step(node, { kind: 'verify', requestID: 9 }), 'fail')).toEqual([]);
   });
 
+  // Covers S90, test 59
   it.each([
     ['to an unknown server', 'abc', 'ERR_UNKNOWN_PEER', /cannot find replication state for abc/],
     ['to itself', 'a', 'ERR_UNKNOWN_PEER', /cannot find replication state for a/],
     ['to a nonvoter', 'n', 'ERR_INVALID_TRANSFER_TARGET', /to n: it is not a voter/],
-  ])('rejects a transfer %s (S90, test 59)', (_what, id, code, message) => {
+  ])('rejects a transfer %s', (_what, id, code, message) => {
     const servers = [...voters('a', 'b').servers, server('n', ServerSuffrage.Nonvoter)];
     const node = stableLeader({ servers: new Configuration(servers) });
     expect(transfer(node, id).list).toEqual([failed(code, message)]);
     expect(leadershipOf(node).transfer).toBeNull();
   });
 
-  it('fails when there is no other voter (test 56)', () => {
+  // Covers test 56
+  it('fails when there is no other voter', () => {
     const { node } = newLeader({ servers: voters('a') });
     expect(transfer(node, null).list).toEqual([
       failed('ERR_NO_TRANSFER_TARGET', /cannot find peer/),
     ]);
   });
 
-  it('fails on a non-leader (S89, #413)', () => {
+  // Covers S89, #413
+  it('fails on a non-leader', () => {
     const error = ErrNotLeader;
     expect(transfer(newNode()).list).toEqual([{ kind: 'fail', requestID: REQUEST_ID, error }]);
   });
@@ -217,7 +226,8 @@ describe('leadership transfer completion', () => {
   const error = new Error('unreachable');
   const done = { reply: new TimeoutNowResponse() };
 
-  it('succeeds when the leader is deposed, even by a server other than the target (S92)', () => {
+  // Covers S92
+  it('succeeds when the leader is deposed, even by a server other than the target', () => {
     const node = stableLeader();
     transfer(node);
     const request = { term: 3, lastLogIndex: 2, lastLogTerm: 2, leadershipTransfer: true };
@@ -232,7 +242,8 @@ describe('leadership transfer completion', () => {
     expect(timersOf(out)).toContain('transfer=off');
   });
 
-  it('fails on timeout, after which the leader accepts writes again (S92, #493)', () => {
+  // Covers S92, #493
+  it('fails on timeout, after which the leader accepts writes again', () => {
     const { log, lines } = recordingLogger();
     const node = stableLeader({ logger: log });
     transfer(node);
@@ -244,7 +255,8 @@ describe('leadership transfer completion', () => {
     expect(step(node, { kind: 'timer', timer: 'transfer' }).list).toEqual([]);
   });
 
-  it('fails when the target is unreachable (test 60, #493)', () => {
+  // Covers test 60, #493
+  it('fails when the target is unreachable', () => {
     const node = stableLeader();
     const { transfer: current } = singleEffect(runUntilTimeoutNow(node), 'sendTimeoutNow');
     const out = step(node, { kind: 'timeoutNowReply', transfer: current, outcome: { error } });
@@ -275,7 +287,8 @@ describe('leadership transfer completion', () => {
     expect(leadershipOf(node).transfer?.id).toBe('b');
   });
 
-  it('restarts the timeout once TimeoutNow is acknowledged (S92)', () => {
+  // Covers S92
+  it('restarts the timeout once TimeoutNow is acknowledged', () => {
     const node = stableLeader();
     const { transfer: current } = singleEffect(runUntilTimeoutNow(node), 'sendTimeoutNow');
     const out = step(node, { kind: 'timeoutNowReply', transfer: current, outcome: done });
@@ -295,7 +308,8 @@ describe('leadership transfer completion', () => {
     expect(leadershipOf(node).transfer?.requestID).toBe(9);
   });
 
-  it('does not carry a transfer over to a later term as leader (S45, S94, #696)', () => {
+  // Covers S45, S94, #696
+  it('does not carry a transfer over to a later term as leader', () => {
     const node = stableLeader();
     const { transfer: first } = singleEffect(runUntilTimeoutNow(node), 'sendTimeoutNow');
     const newer = appendRequestFrom('b', { term: node.currentTerm + 1 });

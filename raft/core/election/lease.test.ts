@@ -16,7 +16,8 @@ import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
 
 describe('leader lease', () => {
-  it('schedules the next check for when the quorum’s oldest contact expires (S51)', () => {
+  // Covers S51
+  it('schedules the next check for when the quorum’s oldest contact expires', () => {
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd', 'e') });
     peerOf(node, 'b').lastContactMs = 900;
     peerOf(node, 'c').lastContactMs = 700;
@@ -35,13 +36,15 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  it('is checked at most every 10 ms (S51)', () => {
+  // Covers S51
+  it('is checked at most every 10 ms', () => {
     const { node } = newLeader();
     peerOf(node, 'b').lastContactMs = 501;
     expect(timersOf(checkLease(node, 1000))).toEqual(['lease=10']);
   });
 
-  it('expires when fewer than a quorum of voters have replied (S51)', () => {
+  // Covers S51
+  it('expires when fewer than a quorum of voters have replied', () => {
     const { log, lines } = recordingLogger();
     const { node } = newLeader({ logger: log });
     peerOf(node, 'b').lastContactMs = 499;
@@ -60,7 +63,8 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  it('is not renewed by nonvoters (S51)', () => {
+  // Covers S51
+  it('is not renewed by nonvoters', () => {
     const servers = [server('a'), server('b'), server('c'), server('n', ServerSuffrage.Nonvoter)];
     const { node } = newLeader({ servers: new Configuration(servers) });
     peerOf(node, 'n').lastContactMs = 1000;
@@ -68,7 +72,8 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Follower);
   });
 
-  it('does not count a non-voting leader towards the quorum (S51)', () => {
+  // Covers S51
+  it('does not count a non-voting leader towards the quorum', () => {
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd') });
     node.configurations.latest = voters('b', 'c', 'd');
     peerOf(node, 'b').lastContactMs = 1000;
@@ -82,7 +87,8 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  it('logs unresponsive servers at warn level, then at debug after three lease timeouts (S51)', () => {
+  // Covers S51
+  it('logs unresponsive servers at warn level, then at debug after three lease timeouts', () => {
     const { log, lines } = recordingLogger();
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd', 'e'), logger: log });
     lines.length = 0;
@@ -103,7 +109,8 @@ describe('leader lease', () => {
   });
 });
 
-describe('a leader whose process was suspended (S54)', () => {
+// Covers S54
+describe('a leader whose process was suspended', () => {
   it('sends heartbeats before it steps down', () => {
     const { node } = newLeader();
     const b = peerOf(node, 'b');
@@ -134,7 +141,8 @@ describe('a leader whose process was suspended (S54)', () => {
     }
   });
 
-  it('steps down if all replies are to requests sent before the pause (rule 13)', () => {
+  // Covers rule 13
+  it('steps down if all replies are to requests sent before the pause', () => {
     const node = newNode();
     const { out } = elect(node);
     for (const sent of effectsOfKind(out, 'sendHeartbeat'))

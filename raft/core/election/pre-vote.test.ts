@@ -30,7 +30,8 @@ function requestPreVote(node: NodeState, from: string, fields: object): Effects 
 }
 
 describe('a candidate in the pre-vote phase', () => {
-  it('requests pre-votes for the next term from all other voters, persisting nothing (S33)', () => {
+  // Covers S33
+  it('requests pre-votes for the next term from all other voters, persisting nothing', () => {
     const servers = new Configuration([
       server('b'),
       server('n', ServerSuffrage.Nonvoter),
@@ -62,7 +63,8 @@ describe('a candidate in the pre-vote phase', () => {
     expect(candidacyOf(node).tally).toMatchObject({ needed: 2, granted: 0 });
   });
 
-  it('starts the election after a majority has granted pre-votes, with a new timeout (S35)', () => {
+  // Covers S35
+  it('starts the election after a majority has granted pre-votes, with a new timeout', () => {
     const node = newNode({ servers: voters('a', 'b', 'c', 'd', 'e') });
     campaign(node);
     expect(preVoteFrom(node, 'b', true).list).toEqual([]);
@@ -83,7 +85,8 @@ describe('a candidate in the pre-vote phase', () => {
     expect(node.currentTerm).toBe(1);
   });
 
-  it('waits for the election timeout after losing the pre-vote (S35)', () => {
+  // Covers S35
+  it('waits for the election timeout after losing the pre-vote', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ logger: log });
     campaign(node);
@@ -94,7 +97,8 @@ describe('a candidate in the pre-vote phase', () => {
     expect(lines.at(-1)).toBe('info: pre-vote campaign failed, waiting for election timeout');
   });
 
-  it('steps down only for a term higher than the one it proposed (S34)', () => {
+  // Covers S34
+  it('steps down only for a term higher than the one it proposed', () => {
     const node = newNode();
     campaign(node);
     preVoteFrom(node, 'b', false, 2);
@@ -104,7 +108,8 @@ describe('a candidate in the pre-vote phase', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, currentTerm: 3 });
   });
 
-  it('counts an RPC error as a rejection, but missing pre-vote support as a grant (S36)', () => {
+  // Covers S36
+  it('counts an RPC error as a rejection, but missing pre-vote support as a grant', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ servers: voters('a', 'b', 'c', 'd', 'e'), logger: log });
     campaign(node);
@@ -142,7 +147,8 @@ describe('a candidate in the pre-vote phase', () => {
 describe('RequestPreVote handler', () => {
   const upToDate = { term: 4, lastLogIndex: 2, lastLogTerm: 2 };
 
-  it('grants a pre-vote without changing state (S27, S118, #609)', () => {
+  // Covers S27, S118, #609
+  it('grants a pre-vote without changing state', () => {
     const node = newNode({ log: [1, 2] });
     const before = { ...node, configurations: { ...node.configurations } };
     const out = requestPreVote(node, 'b', upToDate);
@@ -160,7 +166,8 @@ describe('RequestPreVote handler', () => {
     expect(singleEffect(out, 'reply').reply).toMatchObject({ granted: true, term: 2 });
   });
 
-  it('grants a pre-vote only to the leader while one is known (S118, test 26, test 27, #606, #605)', () => {
+  // Covers S118, test 26, test 27, #606, #605
+  it('grants a pre-vote only to the leader while one is known', () => {
     const node = newNode({ log: [1, 2] });
     node.leaderAddress = 'b:1';
     expect(singleEffect(requestPreVote(node, 'b', upToDate), 'reply').reply).toMatchObject({
@@ -180,6 +187,7 @@ describe('RequestPreVote handler', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
+  // Covers S118
   it.each([
     ['a non-member', 'z', {}, 'node is not in configuration'],
     ['a request with a stale term', 'b', { term: 1 }, 'our term is greater'],
@@ -191,7 +199,7 @@ describe('RequestPreVote handler', () => {
       'our last term is greater',
     ],
     ['a candidate with a shorter log', 'b', { lastLogIndex: 1 }, 'our last index is greater'],
-  ])('rejects %s (S118)', (_what, from, fields, reason) => {
+  ])('rejects %s', (_what, from, fields, reason) => {
     const { log, lines } = recordingLogger();
     const servers = new Configuration([
       server('a'),

@@ -45,7 +45,8 @@ function wasGranted(out: Effects): boolean {
 }
 
 describe('granting a vote', () => {
-  it('persists the vote together with the term before replying (S27, S111, S115)', () => {
+  // Covers S27, S111, S115
+  it('persists the vote together with the term before replying', () => {
     const node = voter();
     const request = voteRequestFrom('b', { term: 5, ...upToDate });
     const out = requestVote(node, request, 40);
@@ -63,7 +64,8 @@ describe('granting a vote', () => {
     expect(kindsOf(out)).toEqual(['observe', 'persistHardState', 'reply']);
   });
 
-  it('falls back to the legacy candidate field if the header has no address (S112)', () => {
+  // Covers S112
+  it('falls back to the legacy candidate field if the header has no address', () => {
     const node = voter();
     requestVote(node, new RequestVoteRequest({ term: 5, candidate: utf8('old:1'), ...upToDate }));
     expect(node.vote).toEqual({ term: 5, candidate: utf8('old:1'), id: '' });
@@ -82,7 +84,8 @@ describe('granting a vote', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, vote: voteFor('b', 9) });
   });
 
-  it('includes legacy peers in the reply with protocol version 1 (S117)', () => {
+  // Covers S117
+  it('includes legacy peers in the reply with protocol version 1', () => {
     const out = requestVote(
       voter({ config: { protocolVersion: 1 } }),
       voteRequestFrom('b', { term: 5 }),
@@ -109,6 +112,7 @@ describe('rejecting a vote request', () => {
     server('n', ServerSuffrage.Nonvoter),
   ]);
 
+  // Covers S111, #524
   it.each([
     [
       'rejects a non-member but adopts its term',
@@ -139,7 +143,7 @@ describe('rejecting a vote request', () => {
       'our last index is greater',
       9,
     ],
-  ])('%s (S111, #524)', (_what, from, fields, reason, term) => {
+  ])('%s', (_what, from, fields, reason, term) => {
     const { log, lines } = recordingLogger();
     const node = voter({ servers, logger: log });
     const out = requestVote(node, voteRequestFrom(from, fields), 40);
@@ -155,7 +159,8 @@ describe('rejecting a vote request', () => {
     );
   });
 
-  it('rejects a candidate while another leader is known (S111, S112, test 21)', () => {
+  // Covers S111, S112, test 21
+  it('rejects a candidate while another leader is known', () => {
     const { log, lines } = recordingLogger();
     const node = voter({ logger: log });
     node.leaderAddress = 'b:1';
@@ -166,7 +171,8 @@ describe('rejecting a vote request', () => {
     expect(wasGranted(requestVote(node, voteRequestFrom('b', request)))).toBe(true);
   });
 
-  it('recognizes the current leader by ID rather than address (S112)', () => {
+  // Covers S112
+  it('recognizes the current leader by ID rather than address', () => {
     const by = (id: string, addr: string) => {
       const rpcHeader = { protocolVersion: 3, id: utf8(id), addr: utf8(addr) };
       return new RequestVoteRequest({ rpcHeader, term: 12, ...upToDate });
@@ -179,7 +185,8 @@ describe('rejecting a vote request', () => {
     expect(wasGranted(requestVote(node, by('b', 'b:2')))).toBe(true);
   });
 
-  it('grants the vote despite a known leader during a leadership transfer (S111, test 21)', () => {
+  // Covers S111, test 21
+  it('grants the vote despite a known leader during a leadership transfer', () => {
     const node = voter();
     node.leaderAddress = 'b:1';
     const request = { term: 12, ...upToDate, leadershipTransfer: true };
@@ -199,7 +206,8 @@ describe('rejecting a vote request', () => {
 });
 
 describe('a second vote request in the same term', () => {
-  it('is granted to the same candidate without a write (S27, S114)', () => {
+  // Covers S27, S114
+  it('is granted to the same candidate without a write', () => {
     const { log, lines } = recordingLogger();
     const node = voter({ vote: voteFor('b', 2), logger: log });
     const out = requestVote(node, voteRequestFrom('b', { term: 2, ...upToDate }), 40);
@@ -233,7 +241,8 @@ describe('a second vote request in the same term', () => {
     expect(wasGranted(requestVote(restarted, request))).toBe(false);
   });
 
-  it('is rejected for a different candidate (S114)', () => {
+  // Covers S114
+  it('is rejected for a different candidate', () => {
     const node = voter({ vote: voteFor('b', 2) });
     const out = requestVote(node, voteRequestFrom('c', { term: 2, ...upToDate }));
     expect(out.list).toMatchObject([{ kind: 'observe' }, { kind: 'reply', reply: refused }]);
@@ -252,7 +261,8 @@ describe('a second vote request in the same term', () => {
 });
 
 describe('a node without a configuration', () => {
-  it('votes for any candidate (S113)', () => {
+  // Covers S113
+  it('votes for any candidate', () => {
     const node = newNode({ servers: new Configuration(), log: [] });
     expect(wasGranted(requestVote(node, voteRequestFrom('z', { term: 1 })))).toBe(true);
   });

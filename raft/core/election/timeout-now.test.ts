@@ -19,7 +19,8 @@ import { RaftState } from '../../state.ts';
 import type { NodeState } from '../node-state.ts';
 
 describe('a server that receives TimeoutNow', () => {
-  it('skips pre-vote and requests votes with the leadershipTransfer flag (S95)', () => {
+  // Covers S95
+  it('skips pre-vote and requests votes with the leadershipTransfer flag', () => {
     const node = newNode();
     const out = receiveTimeoutNow(node);
     expect(kindsOf(out)).toEqual([
@@ -47,7 +48,8 @@ describe('a server that receives TimeoutNow', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, candidateFromTransfer: false });
   });
 
-  it('rejects AppendEntries from the old leader and remains a candidate (S96, #487)', () => {
+  // Covers S96, #487
+  it('rejects AppendEntries from the old leader and remains a candidate', () => {
     const node = newNode();
     receiveTimeoutNow(node);
     const out = step(node, {

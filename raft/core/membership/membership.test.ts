@@ -65,7 +65,8 @@ function change(node: NodeState, command: Command, id: string, more: object = {}
 }
 
 describe('a configuration change', () => {
-  it('appends the entry, binds the future and starts replicating to the new peer, in order (S129)', () => {
+  // Covers S129
+  it('appends the entry, binds the future and starts replicating to the new peer, in order', () => {
     const node = stableLeader();
     const out = change(node, Command.AddVoter, 'd');
     const four = voters('a', 'b', 'c', 'd');
@@ -103,7 +104,8 @@ describe('a configuration change', () => {
     expect(node).toMatchObject({ commitIndex: 3, configurations: { committedIndex: 3 } });
   });
 
-  it('is appended even if it changes nothing (S125)', () => {
+  // Covers S125
+  it('is appended even if it changes nothing', () => {
     const node = stableLeader();
     const out = change(node, Command.RemoveServer, 'z');
     expect(kindsOf(out)).toEqual(['startAppend', 'sendAppend', 'bindEntry']);
@@ -123,6 +125,7 @@ describe('a configuration change', () => {
     expect(out.list).toEqual([{ kind: 'fail', requestID: REQUEST_ID, error }]);
   });
 
+  // Covers S127, S128
   it.each([
     [
       'a stale prevIndex',
@@ -133,7 +136,7 @@ describe('a configuration change', () => {
     ],
     ['an empty ID', Command.AddVoter, '', {}, /empty ID/],
     ['a duplicate address', Command.AddVoter, 'd', { serverAddress: 'b:1' }, /duplicate address/],
-  ])('is rejected for %s without writing (S127, S128)', (_what, command, id, more, message) => {
+  ])('is rejected for %s without writing', (_what, command, id, more, message) => {
     const node = stableLeader();
     const out = change(node, command, id, more);
     const error = expect.objectContaining({ message: expect.stringMatching(message) });
@@ -141,7 +144,8 @@ describe('a configuration change', () => {
     expect(node.configurations.latestIndex).toBe(1);
   });
 
-  it('restarts replication in a new epoch when a peer’s address changes (S86, #471)', () => {
+  // Covers S86, #471
+  it('restarts replication in a new epoch when a peer’s address changes', () => {
     const { log, lines } = recordingLogger();
     const node = stableLeader({ logger: log });
     const b = peerOf(node, 'b');
@@ -157,7 +161,8 @@ describe('a configuration change', () => {
     expect(lines.at(-1)).toBe('info: updating peer');
   });
 
-  it('keeps replication state when only a peer’s suffrage changes (S86)', () => {
+  // Covers S86
+  it('keeps replication state when only a peer’s suffrage changes', () => {
     const node = stableLeader();
     const b = peerOf(node, 'b');
     const out = change(node, Command.DemoteVoter, 'b');
@@ -180,7 +185,8 @@ describe('a configuration change', () => {
 });
 
 describe('acceptsConfigurationChange', () => {
-  it('waits for a current-term entry and the previous change to commit (S46, S48, S133)', () => {
+  // Covers S46, S48, S133
+  it('waits for a current-term entry and the previous change to commit', () => {
     const { node } = newLeader();
     expect(acceptsConfigurationChange(node)).toBe(false);
     expect(() => change(node, Command.AddVoter, 'd')).toThrow(/only one membership change/);
@@ -232,7 +238,8 @@ describe('replication to a removed server', () => {
     expect(effectsOfKind(out, 'observe').map(({ data }) => data)).toEqual([observation]);
   });
 
-  it('stops after telling the server that its removal is committed (S72, #174, #564)', () => {
+  // Covers S72, #174, #564
+  it('stops after telling the server that its removal is committed', () => {
     const { node, b, request } = removing();
     completeSend(node, request);
     expect(effectsOfKind(appendReplied(node, request, {}), 'closePipeline')).toEqual([]);
@@ -305,7 +312,8 @@ describe('replication to a removed server', () => {
     expect(peerOf(node, 'b')).toMatchObject({ matchIndex: 0, nextIndex: 5 });
   });
 
-  it('prevents a server that knows of its removal from campaigning (S135)', () => {
+  // Covers S135
+  it('prevents a server that knows of its removal from campaigning', () => {
     const node = newNode({ servers: voters('b', 'c') });
     campaign(node);
     expect(node.role).toBe(RaftState.Follower);
@@ -320,7 +328,8 @@ describe('a leader that is removed', () => {
     return { node, lines };
   }
 
-  it('remains leader until a majority of the others commits its removal (S134)', () => {
+  // Covers S134
+  it('remains leader until a majority of the others commits its removal', () => {
     const { node } = removed();
     markAppended(node, 3);
     commitWith(node, 'b', 3);
@@ -334,7 +343,8 @@ describe('a leader that is removed', () => {
     expect(singleEffect(change(node, Command.AddVoter, 'a'), 'fail').error).toBe(ErrNotLeader);
   });
 
-  it('becomes a follower if shutdownOnRemove is false (S63)', () => {
+  // Covers S63
+  it('becomes a follower if shutdownOnRemove is false', () => {
     const { node, lines } = removed({ config: { shutdownOnRemove: false } });
     commitWith(node, 'b', 3);
     const out = commitWith(node, 'c', 3);
@@ -343,7 +353,8 @@ describe('a leader that is removed', () => {
     expect(lines).toContain('info: removed ourself, transitioning to follower');
   });
 
-  it('becomes a follower if it was only demoted (S63)', () => {
+  // Covers S63
+  it('becomes a follower if it was only demoted', () => {
     const { log, lines } = recordingLogger();
     const node = stableLeader({ logger: log });
     change(node, Command.DemoteVoter, 'a');

@@ -44,7 +44,8 @@ const verify = { kind: 'verify', requestID: 7 } as const;
 const settled = (value: unknown, requestID = 7) => ({ kind: 'settle', requestID, value });
 
 describe('verifyLeader', () => {
-  it('sends heartbeats to all voters and resolves once a majority replies (S67)', () => {
+  // Covers S67
+  it('sends heartbeats to all voters and resolves once a majority replies', () => {
     const node = idle();
     const out = step(node, verify);
     expect(effectsOfKind(out, 'sendHeartbeat').map(({ peer }) => peer.server.id)).toEqual([
@@ -56,7 +57,8 @@ describe('verifyLeader', () => {
     expect(heartbeatReplied(node, heartbeatTo(out, 'b')).list).toEqual([]);
   });
 
-  it('resolves immediately when the leader is the only voter (S67, test 35)', () => {
+  // Covers S67, test 35
+  it('resolves immediately when the leader is the only voter', () => {
     const { node } = newLeader({ servers: voters('a') });
     expect(step(node, verify).list).toEqual([settled(undefined)]);
   });
@@ -68,7 +70,8 @@ describe('verifyLeader', () => {
     expect(step(newNode(), read).list).toEqual([{ kind: 'fail', requestID: 8, error }]);
   });
 
-  it('ignores replies to heartbeats sent before the call (S53, S68)', () => {
+  // Covers S53, S68
+  it('ignores replies to heartbeats sent before the call', () => {
     const node = newNode();
     const { out: greeting } = elect(node);
     const out = step(node, verify);
@@ -78,7 +81,8 @@ describe('verifyLeader', () => {
     expect(heartbeatReplied(node, heartbeatTo(next, 'b')).list).toEqual([settled(undefined)]);
   });
 
-  it('does not count non-voters (S67)', () => {
+  // Covers S67
+  it('does not count non-voters', () => {
     const others = [server('b'), server('c'), server('n', ServerSuffrage.Nonvoter)];
     const node = idle(new Configuration([server('a'), ...others]));
     const out = step(node, verify);
@@ -140,7 +144,8 @@ describe('verifyLeader', () => {
     expect(effectsOfKind(out, 'settle')).toEqual([settled(undefined)]);
   });
 
-  it('fails when leadership is lost (S67)', () => {
+  // Covers S67
+  it('fails when leadership is lost', () => {
     const node = idle();
     const out = step(node, verify);
     const newer = heartbeatReplied(node, heartbeatTo(out, 'b'), { term: 9, success: false });

@@ -68,6 +68,7 @@ describe('entries that conflict with committed ones', () => {
 describe('a malformed AppendEntries', () => {
   const legacy: Log = { ...entry(6, 3), type: LogType.LogAddPeerDeprecated, data: utf8('x') };
 
+  // Covers S108
   it.each<[string, Log[], RegExp]>([
     [
       'with a gap',
@@ -89,7 +90,7 @@ describe('a malformed AppendEntries', () => {
     ],
     ['with an empty configuration', [{ ...legacy, data: null }], /failed to decode peers/],
     ['with undecodable legacy peers', [legacy], /failed to decode peers/],
-  ])('fails a request %s without changing state (S108)', (_what, wrong, message) => {
+  ])('fails a request %s without changing state', (_what, wrong, message) => {
     const node = follower({ currentTerm: 2 });
     const out = receive(node, request({ prevLogEntry: 5, prevLogTerm: 2, entries: wrong }));
     const error = expect.objectContaining({ message: expect.stringMatching(message) });

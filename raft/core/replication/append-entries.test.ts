@@ -51,7 +51,8 @@ function request(fields: Parameters<typeof appendRequestFrom>[1]): AppendEntries
 }
 
 describe('AppendEntries term handling', () => {
-  it('rejects a stale term and keeps the current leader (S102)', () => {
+  // Covers S102
+  it('rejects a stale term and keeps the current leader', () => {
     const node = follower();
     const out = receive(node, appendRequestFrom('c', { term: 2, entries: entries(1, 1) }), 50);
     const reply = { success: false, noRetryBackoff: false, term: 3, lastLog: 5 };
@@ -60,7 +61,8 @@ describe('AppendEntries term handling', () => {
     expect(node.lastContactMs).toBeUndefined();
   });
 
-  it('persists a newer term before appending or replying (S101, S102, S110)', () => {
+  // Covers S101, S102, S110
+  it('persists a newer term before appending or replying', () => {
     const node = follower();
     const added = entries(6, 4);
     const ask = { term: 4, prevLogEntry: 5, prevLogTerm: 2, entries: added, leaderCommitIndex: 6 };
@@ -76,7 +78,8 @@ describe('AppendEntries term handling', () => {
     ]);
   });
 
-  it('makes a candidate in the same term step down without a write (S102)', () => {
+  // Covers S102
+  it('makes a candidate in the same term step down without a write', () => {
     const node = newNode({ config: { preVote: false } });
     campaign(node);
     expect(node.role).toBe(RaftState.Candidate);
@@ -104,7 +107,8 @@ describe('AppendEntries term handling', () => {
 });
 
 describe('AppendEntries sender', () => {
-  it('falls back to the legacy leader field when the header is empty (S103)', () => {
+  // Covers S103
+  it('falls back to the legacy leader field when the header is empty', () => {
     const node = newNode();
     receive(node, new AppendEntriesRequest({ term: 1, leader: utf8('old:1') }));
     expect(node).toMatchObject({ leaderAddress: 'old:1', leaderID: '' });
@@ -127,6 +131,7 @@ describe('AppendEntries sender', () => {
 describe('AppendEntries consistency check', () => {
   const snapshot = { index: 3, term: 2 };
 
+  // Covers S27, S104, S105
   it.each([
     ['accepts previous index 0', 0, 0, true],
     ['accepts a matching entry in the middle of the log', 4, 2, true],
@@ -134,7 +139,7 @@ describe('AppendEntries consistency check', () => {
     ['rejects a term mismatch in the middle of the log', 4, 1, false],
     ['rejects a term mismatch at the last entry', 5, 3, false],
     ['rejects an index past the end of the log', 6, 2, false],
-  ])('%s (S27, S104, S105)', (_what, prevLogEntry, prevLogTerm, success) => {
+  ])('%s', (_what, prevLogEntry, prevLogTerm, success) => {
     const node = follower();
     const out = receive(node, request({ prevLogEntry, prevLogTerm }), 80);
     const reply = success ? accepted : refused;
@@ -143,6 +148,7 @@ describe('AppendEntries consistency check', () => {
     expect(node.lastContactMs).toBe(success ? 80 : undefined);
   });
 
+  // Covers S104
   it.each([
     ['accepts an index covered by the snapshot', [2, 2], 4, 1, 1, true],
     ['accepts the snapshot index with an empty log', [], 1, 3, 2, true],
@@ -151,14 +157,15 @@ describe('AppendEntries consistency check', () => {
     ['rejects a snapshot term mismatch with a non-empty log', [2, 2], 4, 3, 1, false],
     ['accepts a matching entry after the snapshot', [2, 2], 4, 4, 2, true],
     ['rejects an index past the snapshot with an empty log', [], 1, 4, 2, false],
-  ])('%s (S104)', (_what, log, first, prevLogEntry, prevLogTerm, success) => {
+  ])('%s', (_what, log, first, prevLogEntry, prevLogTerm, success) => {
     const node = follower({ log, first, snapshot });
     const out = receive(node, request({ prevLogEntry, prevLogTerm }));
     const reply = singleEffect(out, 'reply').reply;
     expect(reply).toMatchObject({ success, lastLog: log.length === 0 ? 3 : 5 });
   });
 
-  it('logs a mismatched or missing previous entry (S104)', () => {
+  // Covers S104
+  it('logs a mismatched or missing previous entry', () => {
     const { log, lines } = recordingLogger();
     const node = follower({ logger: log });
     receive(node, request({ prevLogEntry: 5, prevLogTerm: 1 }));
@@ -173,6 +180,7 @@ describe('AppendEntries consistency check', () => {
 describe('AppendEntries log updates', () => {
   const all = [1, 1, 2, 2, 2];
 
+  // Covers S106
   it.each<[string, Parameters<typeof appendRequestFrom>[1], number[], object[]]>([
     [
       'appends new entries',
@@ -222,7 +230,7 @@ describe('AppendEntries log updates', () => {
       all,
       [{ kind: 'awaitDurable', index: 5 }],
     ],
-  ])('%s (S106)', (_what, fields, terms, effects) => {
+  ])('%s', (_what, fields, terms, effects) => {
     const node = follower();
     const out = receive(node, request(fields));
     expect(out.list).toMatchObject([...effects, { kind: 'reply', reply: accepted }]);
@@ -254,7 +262,8 @@ describe('AppendEntries log updates', () => {
     expect(kindsOf(out)).toEqual(['replaceTail', 'awaitDurable', 'reply']);
   });
 
-  it('logs a warning on truncation (S106)', () => {
+  // Covers S106
+  it('logs a warning on truncation', () => {
     const { log, lines } = recordingLogger();
     receive(
       follower({ logger: log }),
@@ -267,7 +276,8 @@ describe('AppendEntries log updates', () => {
 describe('AppendEntries with a configuration entry', () => {
   const four = voters('a', 'b', 'c', 'd');
 
-  it('activates the configuration on append and commits it with its entry (S108, S109)', () => {
+  // Covers S108, S109
+  it('activates the configuration on append and commits it with its entry', () => {
     const node = follower();
     const fields = { prevLogEntry: 5, prevLogTerm: 2, entries: [configurationEntry(6, 3, four)] };
     receive(node, request(fields));
@@ -276,7 +286,8 @@ describe('AppendEntries with a configuration entry', () => {
     expect(node.configurations).toMatchObject({ committedIndex: 6, committed: four });
   });
 
-  it('reverts the configuration when its entry is truncated (S106)', () => {
+  // Covers S106
+  it('reverts the configuration when its entry is truncated', () => {
     const node = follower();
     const fields = { prevLogEntry: 5, prevLogTerm: 2, entries: [configurationEntry(6, 3, four)] };
     receive(node, request(fields));
@@ -298,6 +309,7 @@ describe('AppendEntries with a configuration entry', () => {
 });
 
 describe('AppendEntries commit index', () => {
+  // Covers S109
   it.each([
     [
       'advances to the leader’s commit index',
@@ -316,7 +328,7 @@ describe('AppendEntries commit index', () => {
     ],
     ['never decreases', { prevLogEntry: 5, prevLogTerm: 2, leaderCommitIndex: 1 }, 2],
     ['is unchanged by a heartbeat', {}, 2],
-  ])('%s (S109)', (_what, fields, commitIndex) => {
+  ])('%s', (_what, fields, commitIndex) => {
     const node = follower();
     const out = receive(node, request(fields));
     expect(node).toMatchObject({ commitIndex, lastApplied: commitIndex });
@@ -324,7 +336,8 @@ describe('AppendEntries commit index', () => {
     expect(applied).toEqual(commitIndex > 2 ? [{ kind: 'apply', upTo: commitIndex }] : []);
   });
 
-  it('applies entries only after they are durable (S110)', () => {
+  // Covers S110
+  it('applies entries only after they are durable', () => {
     const fields = {
       prevLogEntry: 5,
       prevLogTerm: 2,

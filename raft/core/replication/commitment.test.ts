@@ -12,7 +12,8 @@ function matches(commitment: Commitment, indexes: Readonly<Record<string, number
 const five = voters('s1', 's2', 's3', 's4', 's5');
 
 describe('Commitment', () => {
-  it('preserves remaining voters’ match indexes across a configuration change (S62, test 88)', () => {
+  // Covers S62, test 88
+  it('preserves remaining voters’ match indexes across a configuration change', () => {
     const commitment = new Commitment(voters('a', 'b', 'c'), 0);
     expect(matches(commitment, { a: 10, b: 20, c: 30 })).toEqual([false, true, true]);
     expect(commitment.commitIndex).toBe(20);
@@ -23,7 +24,8 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(30);
   });
 
-  it('lets a sole voter commit its change alone once it holds the entry (rule 39)', () => {
+  // Covers rule 39
+  it('lets a sole voter commit its change alone once it holds the entry', () => {
     const commitment = new Commitment(voters('a'), 1);
     commitment.match('a', 4);
     commitment.commitAlone('a', 5);
@@ -33,7 +35,8 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(5);
   });
 
-  it('never decreases a match index (S62, test 89)', () => {
+  // Covers S62, test 89
+  it('never decreases a match index', () => {
     const commitment = new Commitment(five, 4);
     matches(commitment, { s1: 8, s2: 8 });
     expect(commitment.match('s2', 1)).toBe(false);
@@ -42,7 +45,8 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(8);
   });
 
-  it('counts only voters (S62, test 90)', () => {
+  // Covers S62, test 90
+  it('counts only voters', () => {
     const servers = [...five.servers, server('n', ServerSuffrage.Nonvoter)];
     const commitment = new Commitment(new Configuration(servers), 4);
     matches(commitment, { s1: 8, s2: 8, s3: 8 });
@@ -55,7 +59,8 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(8);
   });
 
-  it('commits the highest index stored on a majority (S62, test 91)', () => {
+  // Covers S62, test 91
+  it('commits the highest index stored on a majority', () => {
     const commitment = new Commitment(five, 0);
     matches(commitment, { s1: 30, s2: 20 });
     expect(commitment.commitIndex).toBe(0);
@@ -72,7 +77,8 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(23);
   });
 
-  it('commits nothing until a current-term entry reaches a majority (S62, test 92)', () => {
+  // Covers S62, test 92
+  it('commits nothing until a current-term entry reaches a majority', () => {
     const commitment = new Commitment(five, 4);
     matches(commitment, { s1: 3, s2: 3, s3: 3 });
     expect(commitment.commitIndex).toBe(0);
@@ -80,7 +86,8 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(4);
   });
 
-  it('commits nothing without voters (S62, test 93)', () => {
+  // Covers S62, test 93
+  it('commits nothing without voters', () => {
     const commitment = new Commitment(new Configuration(), 4);
     expect(commitment.match('s1', 10)).toBe(false);
     expect(commitment.setConfiguration(new Configuration())).toBe(false);
@@ -92,7 +99,8 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(10);
   });
 
-  it('commits immediately with a single voter (S62, test 94)', () => {
+  // Covers S62, test 94
+  it('commits immediately with a single voter', () => {
     const commitment = new Commitment(voters('s1'), 4);
     expect(commitment.match('s1', 10)).toBe(true);
     expect(commitment.setConfiguration(voters('s1'))).toBe(false);

@@ -61,7 +61,8 @@ function fail({ node, peer, sent }: HeartbeatFixture): Effects {
 }
 
 describe('heartbeats', () => {
-  it('sends one immediately after election, with no entries or commit index, §5.2 (S80)', () => {
+  // Covers S80
+  it('sends one immediately after election, with no entries or commit index, §5.2', () => {
     const { sent } = heartbeatInFlight();
     expect(sent.request).toMatchObject({
       rpcHeader: headerOf('a'),
@@ -75,7 +76,8 @@ describe('heartbeats', () => {
     expect(isHeartbeat(sent.request)).toBe(true);
   });
 
-  it('schedules the next a tenth of the heartbeat timeout after the reply (S80)', () => {
+  // Covers S80
+  it('schedules the next a tenth of the heartbeat timeout after the reply', () => {
     const b = heartbeatInFlight();
     const out = heartbeatReplied(b.node, b.sent, {}, 30);
     expect(out.list).toEqual([]);
@@ -85,7 +87,8 @@ describe('heartbeats', () => {
     expect(next).toMatchObject({ peer: b.peer, round: 5 });
   });
 
-  it('coalesces heartbeats that become due while one is in flight (S5)', () => {
+  // Covers S5
+  it('coalesces heartbeats that become due while one is in flight', () => {
     const b = heartbeatInFlight();
     expect([...fire(b).list, ...fire(b).list]).toEqual([]);
     const out = heartbeatReplied(b.node, b.sent);
@@ -96,7 +99,8 @@ describe('heartbeats', () => {
     ).toHaveLength(1);
   });
 
-  it('counts a rejection as contact but not as leadership confirmation (S52)', () => {
+  // Covers S52
+  it('counts a rejection as contact but not as leadership confirmation', () => {
     const b = heartbeatInFlight();
     const out = heartbeatReplied(b.node, b.sent, { success: false }, 30);
     expect(b.peer).toMatchObject({ lastContactMs: 30, confirmedRound: 0 });
@@ -110,7 +114,8 @@ describe('heartbeats', () => {
     expect(b.peer.lastContactMs).toBe(50);
   });
 
-  it('steps down via the main loop when a reply has a newer term (S81)', () => {
+  // Covers S81
+  it('steps down via the main loop when a reply has a newer term', () => {
     const b = heartbeatInFlight();
     const out = heartbeatReplied(b.node, b.sent, { term: 8, success: false });
     expect(out.list).toMatchObject([
@@ -125,7 +130,8 @@ describe('heartbeats', () => {
 });
 
 describe('heartbeat failures', () => {
-  it('reports each failure and backs off up to half the heartbeat timeout (S80)', () => {
+  // Covers S80
+  it('reports each failure and backs off up to half the heartbeat timeout', () => {
     const b = heartbeatInFlight();
     const pauses: string[] = [];
     for (let failures = 0; failures < 10; failures += 1) {
@@ -144,7 +150,8 @@ describe('heartbeat failures', () => {
     expect(b.lines.at(-1)).toBe('error: failed to heartbeat to');
   });
 
-  it('reports recovery once (S80)', () => {
+  // Covers S80
+  it('reports recovery once', () => {
     const b = heartbeatInFlight();
     fail(b);
     const again = singleEffect(fire(b), 'sendHeartbeat');

@@ -20,7 +20,8 @@ import { Effects } from '../effect.ts';
 import { stepMain } from '../step.ts';
 
 describe('a proposal', () => {
-  it('is assigned the next index, the leader’s term and the batch timestamp (S57, S58)', () => {
+  // Covers S57, S58
+  it('is assigned the next index, the leader’s term and the batch timestamp', () => {
     const { node, leadership } = newLeader({ servers: voters('a') });
     const barrier = { type: LogType.LogBarrier, data: null, extensions: utf8('x') };
     const wall = new Timestamp(1_700_000_000, 123_456_789);
@@ -41,7 +42,8 @@ describe('a proposal', () => {
     expect(node.terms.lastIndex).toBe(4);
   });
 
-  it('is replicated in parallel with the leader’s disk write (S59)', () => {
+  // Covers S59
+  it('is replicated in parallel with the leader’s disk write', () => {
     const { node } = newLeader();
     const b = peerOf(node, 'b');
     b.sending = false;
@@ -52,7 +54,8 @@ describe('a proposal', () => {
     expect(node.commitIndex).toBe(0);
   });
 
-  it('is committed by a single voter once it is durable (S59)', () => {
+  // Covers S59
+  it('is committed by a single voter once it is durable', () => {
     const { node, leadership } = newLeader({ servers: voters('a') });
     step(node, { kind: 'propose', proposals: [command] });
     expect(leadership.commitment.commitIndex).toBe(0);

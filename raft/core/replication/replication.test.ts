@@ -54,13 +54,15 @@ function pipelining(options: Parameters<typeof newNode>[0] = {}) {
 }
 
 describe('replication in probe state', () => {
-  it('sends one request at a time (S76)', () => {
+  // Covers S76
+  it('sends one request at a time', () => {
     const { node, peer } = leader();
     expect(peer).toMatchObject({ state: 'probe', inFlight: 1, nextIndex: 2, sendIndex: 3 });
     expect(effectsOfKind(propose(node), 'sendAppend')).toEqual([]);
   });
 
-  it('switches to pipelining after a successful reply (S76, S82)', () => {
+  // Covers S76, S82
+  it('switches to pipelining after a successful reply', () => {
     const { node, peer, first } = leader();
     const out = appendReplied(node, first, {}, 20);
     expect(out.list).toEqual([]);
@@ -73,7 +75,8 @@ describe('replication in probe state', () => {
     expect(two).toMatchObject({ prevIndex: 3, first: 4, last: 4, pipelined: true });
   });
 
-  it('limits each request to maxAppendEntries (S56, S77)', () => {
+  // Covers S56, S77
+  it('limits each request to maxAppendEntries', () => {
     const { node, peer, first } = leader({ log: [1, 1, 1, 1, 1, 1, 1, 1] });
     const out = appendReplied(node, first, { success: false, lastLog: 0, noRetryBackoff: true });
     const second = requestTo(out, peer);
@@ -99,11 +102,12 @@ describe('replication in probe state', () => {
 describe('replication after a rejection', () => {
   const long = { log: [1, 1, 1, 1, 1, 1] };
 
+  // Covers S75
   it.each([
     ['from one entry earlier if the follower’s log is longer', 9, 6],
     ['from the end of the follower’s log if it is shorter', 3, 4],
     ['from index 1 if the follower’s log is empty', 0, 1],
-  ])('retries immediately %s (S75)', (_what, lastLog, next) => {
+  ])('retries immediately %s', (_what, lastLog, next) => {
     const { node, peer, first, lines } = leader(long);
     const out = appendReplied(node, first, { success: false, lastLog, noRetryBackoff: true });
     expect(requestTo(out, peer)).toMatchObject({ first: next, prevIndex: next - 1, epoch: 1 });
@@ -111,7 +115,8 @@ describe('replication after a rejection', () => {
     expect(lines).toEqual(['warn: appendEntries rejected, sending older logs']);
   });
 
-  it('backs off unless noRetryBackoff is set (S75)', () => {
+  // Covers S75
+  it('backs off unless noRetryBackoff is set', () => {
     const { node, peer, first } = leader(long);
     const out = appendReplied(node, first, { success: false, lastLog: 3 });
     expect(out.list).toEqual([]);
@@ -119,7 +124,8 @@ describe('replication after a rejection', () => {
     expect(peer).toMatchObject({ backingOff: true, failures: 1, nextIndex: 4 });
   });
 
-  it('never lowers the next index below 1 (S75)', () => {
+  // Covers S75
+  it('never lowers the next index below 1', () => {
     const { node, peer, first } = leader({ log: [1] });
     const again = requestTo(
       appendReplied(node, first, { success: false, lastLog: 0, noRetryBackoff: true }),
@@ -131,7 +137,8 @@ describe('replication after a rejection', () => {
     expect(requestTo(out, peer)).toMatchObject({ prevIndex: 0, first: 1 });
   });
 
-  it('stops pipelining and ignores the other in-flight replies (S82)', () => {
+  // Covers S82
+  it('stops pipelining and ignores the other in-flight replies', () => {
     const { node, peer } = pipelining();
     const one = requestTo(propose(node), peer);
     completeSend(node, one);
@@ -146,7 +153,8 @@ describe('replication after a rejection', () => {
 });
 
 describe('an AppendEntries reply with a newer term', () => {
-  it('makes the leader step down via the main loop, even if the reply is stale (S74)', () => {
+  // Covers S74
+  it('makes the leader step down via the main loop, even if the reply is stale', () => {
     for (const stale of [{}, { epoch: -1 }]) {
       const { node, leadership, first } = leader();
       const input = { kind: 'newerTerm', leadership, term: 7 };
@@ -172,7 +180,8 @@ describe('replication to an unreachable peer', () => {
     return requestTo(stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'retry' }), peer);
   }
 
-  it('retries with exponential backoff capped at about ten seconds (S52, S73)', () => {
+  // Covers S52, S73
+  it('retries with exponential backoff capped at about ten seconds', () => {
     const { node, peer, first } = leader();
     const pauses: string[] = [];
     let request = first;
@@ -189,7 +198,8 @@ describe('replication to an unreachable peer', () => {
     expect(peer).toMatchObject({ failures: 0, state: 'pipeline', matchIndex: 2 });
   });
 
-  it('sends no entries during backoff (S73)', () => {
+  // Covers S73
+  it('sends no entries during backoff', () => {
     const { node, peer, first } = leader();
     failing(node, first);
     expect(effectsOfKind(propose(node), 'sendAppend').map((effect) => effect.peer)).not.toContain(
@@ -199,7 +209,8 @@ describe('replication to an unreachable peer', () => {
     expect(stepPeerLoop(node, commit).list).toEqual([]);
   });
 
-  it('resumes after the last acknowledged entry when the pipeline fails (S82)', () => {
+  // Covers S82
+  it('resumes after the last acknowledged entry when the pipeline fails', () => {
     const { node, peer } = pipelining();
     const one = requestTo(propose(node), peer);
     completeSend(node, one);
@@ -250,7 +261,8 @@ describe('replication flow control', () => {
     expect(effectsOfKind(propose(node), 'sendAppend').filter((e) => e.peer === peer)).toEqual([]);
   });
 
-  it('sends one request at a time if the transport cannot pipeline (S84)', () => {
+  // Covers S84
+  it('sends one request at a time if the transport cannot pipeline', () => {
     const { node, peer } = pipelining();
     stepPeerLoop(node, { kind: 'pipelineUnsupported', peer });
     const one = requestTo(propose(node), peer);
@@ -272,7 +284,8 @@ describe('replication to a caught-up peer', () => {
     expect(requestTo(out, peer)).toMatchObject({ first: 3, last: 2, commitIndex: 2 });
   });
 
-  it('sends the commit index in an empty request when the commit timer fires (S71)', () => {
+  // Covers S71
+  it('sends the commit index in an empty request when the commit timer fires', () => {
     const { node, peer } = pipelining();
     node.commitIndex = 2;
     node.lastApplied = 2;
@@ -308,7 +321,8 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     return stepPeerLoop(node, { ...input, sentAtMs: 33, receivedAtMs: 33, outcome: { reply } });
   }
 
-  it('sends the snapshot and pauses log replication (S79)', () => {
+  // Covers S79
+  it('sends the snapshot and pauses log replication', () => {
     const { node, leadership, peer, effect } = snapshotting();
     expect(effect).toMatchObject({ peer, epoch: 2, round: leadership.round });
     expect(peer.state).toBe('snapshot');
@@ -317,7 +331,8 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     expect(stepPeerLoop(node, fire).list).toEqual([]);
   });
 
-  it('continues with the entries after the snapshot (S77, S79)', () => {
+  // Covers S77, S79
+  it('continues with the entries after the snapshot', () => {
     const { node, peer, effect } = snapshotting();
     const out = replied(node, effect, {});
     expect(requestTo(out, peer)).toMatchObject({
@@ -332,7 +347,8 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     expect(replied(node, { ...effect, epoch: 1 }, {}).list).toEqual([]);
   });
 
-  it('backs off and resends a rejected snapshot (S79)', () => {
+  // Covers S79
+  it('backs off and resends a rejected snapshot', () => {
     const { node, peer, effect } = snapshotting();
     const out = replied(node, effect, { success: false });
     expect([out.list, peerTimersOf(out, peer)]).toEqual([[], ['retry=10']]);
@@ -340,7 +356,8 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     expect(kindsOf(stepPeerLoop(node, retry))).toEqual(['sendSnapshot']);
   });
 
-  it('backs off when the snapshot RPC fails (S79)', () => {
+  // Covers S79
+  it('backs off when the snapshot RPC fails', () => {
     const { node, peer, effect, lines } = snapshotting();
     const { epoch, round } = effect;
     const input = { kind: 'snapshotReply', peer, epoch, round, index: 5 } as const;
@@ -359,7 +376,8 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     ]);
   });
 
-  it('falls back to a snapshot if entries are compacted just before sending (S77)', () => {
+  // Covers S77
+  it('falls back to a snapshot if entries are compacted just before sending', () => {
     const { node, peer, first } = leader();
     const gone = { kind: 'entriesUnavailable', peer, epoch: first.epoch } as const;
     const out = stepPeerLoop(node, gone);
@@ -385,7 +403,8 @@ describe('advancing the commit index', () => {
     expect(node.commitIndex).toBe(0);
   });
 
-  it('does not count a reply to an empty request (S87)', () => {
+  // Covers S87
+  it('does not count a reply to an empty request', () => {
     const { node, leadership, peer, first } = leader();
     stepPeerLoop(node, { kind: 'appended', leadership, index: 2 });
     appendReplied(node, { ...first, last: first.first - 1 }, {});

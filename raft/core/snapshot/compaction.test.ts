@@ -24,7 +24,8 @@ function taken(on: NodeState, index: number, term: number, durableIndex = 10) {
 }
 
 describe('log compaction after a local snapshot', () => {
-  it('deletes the entries that the snapshot covers (S148)', () => {
+  // Covers S148
+  it('deletes the entries that the snapshot covers', () => {
     const { log, lines } = recordingLogger();
     const on = node({ logger: log });
     expect(taken(on, 6, 2).list).toEqual([{ kind: 'compactLog', upTo: 6 }]);
@@ -33,7 +34,8 @@ describe('log compaction after a local snapshot', () => {
     expect(lines).toEqual(['info: compacting logs']);
   });
 
-  it('keeps trailingLogs entries for slow followers (S148)', () => {
+  // Covers S148
+  it('keeps trailingLogs entries for slow followers', () => {
     const on = node();
     expect(taken(on, 10, 2).list).toEqual([{ kind: 'compactLog', upTo: 8 }]);
     expect(on.terms.firstIndex).toBe(9);
@@ -43,14 +45,16 @@ describe('log compaction after a local snapshot', () => {
     expect(taken(node(), 10, 2, 7).list).toEqual([{ kind: 'compactLog', upTo: 5 }]);
   });
 
-  it('deletes the whole log when trailingLogs is 0 (S148)', () => {
+  // Covers S148
+  it('deletes the whole log when trailingLogs is 0', () => {
     const on = node({ config: { trailingLogs: 0 } });
     expect(taken(on, 10, 2).list).toEqual([{ kind: 'compactLog', upTo: 10 }]);
     expect(on.terms.runs).toEqual([]);
     expect(taken(on, 10, 2).list).toEqual([]);
   });
 
-  it('deletes nothing when the log is shorter than trailingLogs (S148)', () => {
+  // Covers S148
+  it('deletes nothing when the log is shorter than trailingLogs', () => {
     const { log, lines } = recordingLogger();
     const on = node({ logger: log, config: { trailingLogs: 100 } });
     expect(taken(on, 6, 2).list).toEqual([]);
@@ -118,7 +122,8 @@ describe('log compaction after a local snapshot', () => {
     });
   });
 
-  it('ignores a snapshot that finishes after a newer one was installed (#248)', () => {
+  // Covers #248
+  it('ignores a snapshot that finishes after a newer one was installed', () => {
     const on = node({ log: [2, 2], first: 9, snapshot: { index: 8, term: 2 } });
     expect(taken(on, 6, 2).list).toEqual([]);
     expect(on).toMatchObject({ snapshotIndex: 8, snapshotTerm: 2 });

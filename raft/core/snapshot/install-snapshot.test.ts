@@ -55,7 +55,8 @@ function complete(node: NodeState, ms = 0): Effects {
 const yes = { success: true, term: 3 };
 
 describe('InstallSnapshot handler', () => {
-  it('restores the snapshot, discards the log and then replies (S27, S120, S149)', () => {
+  // Covers S27, S120, S149
+  it('restores the snapshot, discards the log and then replies', () => {
     const { log, lines } = recordingLogger();
     const node = follower({ logger: log });
     expect(install(node).list).toEqual([
@@ -106,7 +107,8 @@ describe('InstallSnapshot handler', () => {
     expect(node.terms.firstIndex).toBe(1);
   });
 
-  it('discards the log if it conflicts with the snapshot’s last entry (S122, #697)', () => {
+  // Covers S122, #697
+  it('discards the log if it conflicts with the snapshot’s last entry', () => {
     const node = follower();
     install(node, { lastLogIndex: 4, lastLogTerm: 3 });
     expect(kindsOf(complete(node))).toEqual(['dropLog', 'reply']);
@@ -152,7 +154,8 @@ describe('InstallSnapshot handler', () => {
 });
 
 describe('InstallSnapshot term handling', () => {
-  it('rejects a stale term (S120)', () => {
+  // Covers S120
+  it('rejects a stale term', () => {
     const { log, lines } = recordingLogger();
     const node = follower({ logger: log });
     const out = install(node, { term: 2, lastLogTerm: 2 });
@@ -160,7 +163,8 @@ describe('InstallSnapshot term handling', () => {
     expect(lines[0]).toMatch(/ignoring installSnapshot request with older term than current term/);
   });
 
-  it('persists a newer term and follows the sender before receiving data (S120)', () => {
+  // Covers S120
+  it('persists a newer term and follows the sender before receiving data', () => {
     const node = follower();
     const out = install(node, { term: 5, rpcHeader: headerOf('c') });
     expect(out.list).toMatchObject([
@@ -186,7 +190,8 @@ describe('InstallSnapshot term handling', () => {
 });
 
 describe('InstallSnapshot validation', () => {
-  it('decodes legacy peers for snapshot version 0 (S120, S151)', () => {
+  // Covers S120, S151
+  it('decodes legacy peers for snapshot version 0', () => {
     const node = follower();
     const peers = encodePeers(two, node.self);
     const rpcHeader = { protocolVersion: 0, id: null, addr: null };
@@ -199,6 +204,7 @@ describe('InstallSnapshot validation', () => {
     expect(node.leaderAddress).toBe('b:1');
   });
 
+  // Covers S120, test 76
   it.each([
     ['with an unknown version', { snapshotVersion: 2 }, 'unsupported snapshot version 2'],
     ['with a negative version', { snapshotVersion: -1 }, 'unsupported snapshot version -1'],
@@ -222,7 +228,7 @@ describe('InstallSnapshot validation', () => {
     ],
     ['with last index 0', { lastLogIndex: 0, configurationIndex: 0 }, 'invalid snapshot metadata'],
     ['with a negative size', { size: -1 }, 'invalid snapshot metadata'],
-  ])('fails a request %s (S120, test 76)', (_what, fields, message) => {
+  ])('fails a request %s', (_what, fields, message) => {
     const node = follower();
     const out = install(node, fields);
     const error = expect.objectContaining({ message: expect.stringContaining(message) });

@@ -80,7 +80,8 @@ function acknowledgeHeartbeats(node: NodeState, out: Effects): unknown[] {
 }
 
 describe('a user restore', () => {
-  it('copies and restores the snapshot, then appends a no-op after the skipped index (S153)', () => {
+  // Covers S153
+  it('copies and restores the snapshot, then appends a no-op after the skipped index', () => {
     const node = leader();
     const copy = singleEffect(restore(node), 'writeRestore');
     expect(copy).toMatchObject({ index: 51, term: 2, version: 1, size: 100 });
@@ -97,13 +98,15 @@ describe('a user restore', () => {
     expect(node.terms.runs).toEqual([{ first: 52, last: 52, term: 2 }]);
   });
 
-  it('uses the next log index if the snapshot’s index is lower (S153)', () => {
+  // Covers S153
+  it('uses the next log index if the snapshot’s index is lower', () => {
     const node = leader();
     const copy = singleEffect(restore(node, { ...META, index: 1 }), 'writeRestore');
     expect(copy.index).toBe(3);
   });
 
-  it('commits only when the following no-op commits (S154)', () => {
+  // Covers S154
+  it('commits only when the following no-op commits', () => {
     const node = leader();
     complete(node);
     expect([node.commitIndex, node.lastApplied]).toEqual([2, 51]);
@@ -114,7 +117,8 @@ describe('a user restore', () => {
     expect(singleEffect(out, 'apply').upTo).toBe(52);
   });
 
-  it('sends the snapshot to every follower (S154)', () => {
+  // Covers S154
+  it('sends the snapshot to every follower', () => {
     const node = leader();
     for (const peer of leadershipOf(node).peers.values()) peer.sending = false;
     const out = complete(node);
@@ -152,7 +156,8 @@ describe('while a user snapshot is being copied', () => {
     expect(kindsOf(written(node))).toEqual(['storeRestore']);
   });
 
-  it('rejects a second restore (S153)', () => {
+  // Covers S153
+  it('rejects a second restore', () => {
     const node = leader();
     restore(node);
     const { error, requestID } = singleEffect(restore(node, META, 8), 'fail');
@@ -169,7 +174,8 @@ describe('while a user snapshot is being copied', () => {
     expect(leadershipOf(node).restore?.requestID).toBe(8);
   });
 
-  it('leaves state unchanged if the copy fails (S153)', () => {
+  // Covers S153
+  it('leaves state unchanged if the copy fails', () => {
     const node = leader();
     restore(node);
     const error = new Error('failed to write snapshot: bad');
@@ -181,7 +187,8 @@ describe('while a user snapshot is being copied', () => {
     expect(singleEffect(propose(node), 'startAppend').entries).toMatchObject([{ index: 3 }]);
   });
 
-  it('aborts and discards the copy if leadership is lost (rule 10)', () => {
+  // Covers rule 10
+  it('aborts and discards the copy if leadership is lost', () => {
     const node = leader();
     const leadership = leadershipOf(node);
     restore(node);
@@ -196,7 +203,8 @@ describe('while a user snapshot is being copied', () => {
 });
 
 describe('a leader deposed during a restore', () => {
-  it('ignores a copy that completes after it stepped down (rule 10)', () => {
+  // Covers rule 10
+  it('ignores a copy that completes after it stepped down', () => {
     const node = leader();
     const leadership = leadershipOf(node);
     restore(node);
@@ -249,12 +257,14 @@ describe('a follower with an interrupted restore at entry 51 of term 2', () => {
 });
 
 describe('user restore errors', () => {
-  it('fails on a non-leader (S152)', () => {
+  // Covers S152
+  it('fails on a non-leader', () => {
     const node = newNode();
     expect(singleEffect(restore(node), 'fail').error).toBe(ErrNotLeader);
   });
 
-  it('fails during a leadership transfer (S60)', () => {
+  // Covers S60
+  it('fails during a leadership transfer', () => {
     const node = leader();
     step(node, { kind: 'transfer', target: null, requestID: 1 });
     const { error } = singleEffect(restore(node), 'fail');
@@ -271,12 +281,14 @@ describe('user restore errors', () => {
     expect(leadershipOf(node).restore).toBeNull();
   });
 
-  it.each([-1, 2])('fails for unsupported snapshot version %i (S153)', (version) => {
+  // Covers S153
+  it.each([-1, 2])('fails for unsupported snapshot version %i', (version) => {
     const { error } = singleEffect(restore(leader(), { ...META, version }), 'fail');
     expect(error.message).toBe(`unsupported snapshot version ${version}`);
   });
 
-  it('fails while a configuration change is uncommitted (S153)', () => {
+  // Covers S153
+  it('fails while a configuration change is uncommitted', () => {
     const node = leader();
     const change = { serverID: 'd', serverAddress: 'd:1', prevIndex: 0, unchecked: true };
     const command = ConfigurationChangeCommand.AddNonvoter;
@@ -288,7 +300,8 @@ describe('user restore errors', () => {
     );
   });
 
-  it('fails without aborting in-flight entries if the snapshot cannot be stored (S153)', () => {
+  // Covers S153
+  it('fails without aborting in-flight entries if the snapshot cannot be stored', () => {
     const node = leader();
     restore(node);
     written(node);

@@ -68,7 +68,8 @@ describe('FsmLoop.applyUpTo', () => {
     expect(() => loop.applyUpTo(5)).toThrow('enqueued up to 5 already');
   });
 
-  it('calls an async FSM in order, one entry at a time (S1)', async () => {
+  // Covers S1
+  it('calls an async FSM in order, one entry at a time', async () => {
     const { loop, fsm } = listSetUp({ count: 10, maxBatch: 4 });
     const gate = new Gate();
     let maxConcurrent = 0;
@@ -96,7 +97,8 @@ describe('FsmLoop.applyUpTo', () => {
     expect(fsm.indexes).toEqual(upTo(10));
   });
 
-  it('passes only commands to the FSM, but settles all futures (S65, S137)', async () => {
+  // Covers S65, S137
+  it('passes only commands to the FSM, but settles all futures', async () => {
     const noop = { ...logOf(1, 1), type: LogType.LogNoop };
     const barrier = { ...logOf(3, 1), type: LogType.LogBarrier };
     const logs = [noop, configurationEntry(2, 1, voters('a')), barrier, logOf(4, 1)];
@@ -111,7 +113,8 @@ describe('FsmLoop.applyUpTo', () => {
     expect(fsm.indexes).toEqual([4]);
   });
 
-  it('passes configurations to storeConfiguration in log order, with their index (S136)', async () => {
+  // Covers S136
+  it('passes configurations to storeConfiguration in log order, with their index', async () => {
     const logs = [logOf(1, 1), configurationEntry(2, 1, voters('a', 'b')), logOf(3, 1)];
     const calls: string[] = [];
     const fsm = Object.assign(new ListFSM(), {
@@ -142,7 +145,8 @@ describe('FsmLoop with a batching FSM', () => {
     return { fsm, batches };
   }
 
-  it('batches commands and configurations, up to maxAppendEntries at a time (S138)', async () => {
+  // Covers S138
+  it('batches commands and configurations, up to maxAppendEntries at a time', async () => {
     const logs = [
       { ...logOf(1, 1), type: LogType.LogNoop },
       configurationEntry(2, 1, voters('a')),
@@ -167,7 +171,8 @@ describe('FsmLoop with a batching FSM', () => {
     expect([change, third, fifth, sixth]).toEqual([undefined, 'r3', 'r5', 'r6']);
   });
 
-  it('passes configurations to applyBatch instead of storeConfiguration (S136)', async () => {
+  // Covers S136
+  it('passes configurations to applyBatch instead of storeConfiguration', async () => {
     const { fsm, batches } = batching((some) => some.map(() => undefined));
     const calls: number[] = [];
     const both = Object.assign(fsm, {
@@ -187,7 +192,8 @@ describe('FsmLoop with a batching FSM', () => {
     expect(batches).toEqual([upTo(5), [6, 7, 8, 9, 10]]);
   });
 
-  it('stops the node if applyBatch returns the wrong number of responses (S138)', async () => {
+  // Covers S138
+  it('stops the node if applyBatch returns the wrong number of responses', async () => {
     const { fsm } = batching(() => [1]);
     const { loop, fatal } = setUp({ fsm, count: 3 });
     loop.applyUpTo(3);
@@ -221,7 +227,8 @@ describe('FsmLoop failures', () => {
     await expect(loop.untilFinished(5)).rejects.toThrow('no');
   });
 
-  it('stops the node instead of skipping an entry missing from the store (S65)', async () => {
+  // Covers S65
+  it('stops the node instead of skipping an entry missing from the store', async () => {
     const { loop, fatal, fsm } = listSetUp({ count: 5 });
     loop.applyUpTo(7);
     await turn();
@@ -231,24 +238,23 @@ describe('FsmLoop failures', () => {
 });
 
 describe('FsmLoop with an unknown entry type', () => {
-  it.each([6, 200, -1])(
-    'stops the node instead of skipping an entry of type %d (S65)',
-    async (type) => {
-      const unknownEntry = Object.assign(logOf(2, 1), { type });
-      const { loop, fsm, fatal, inFlight } = listSetUp({ logs: [logOf(1, 1), unknownEntry] });
-      const future = new EntryFuture();
-      inFlight.push(2, future, 1);
-      loop.applyUpTo(2);
-      await turn();
-      expect(fatal).toMatchObject([{ code: 'ERR_UNKNOWN_LOG_TYPE' }]);
-      expect(fatal[0]?.message).toMatch(`unrecognized log type: ${type}, of entry 2`);
-      expect([fsm.indexes.includes(2), inFlight.size]).toEqual([false, 1]);
-    },
-  );
+  // Covers S65
+  it.each([6, 200, -1])('stops the node instead of skipping an entry of type %d', async (type) => {
+    const unknownEntry = Object.assign(logOf(2, 1), { type });
+    const { loop, fsm, fatal, inFlight } = listSetUp({ logs: [logOf(1, 1), unknownEntry] });
+    const future = new EntryFuture();
+    inFlight.push(2, future, 1);
+    loop.applyUpTo(2);
+    await turn();
+    expect(fatal).toMatchObject([{ code: 'ERR_UNKNOWN_LOG_TYPE' }]);
+    expect(fatal[0]?.message).toMatch(`unrecognized log type: ${type}, of entry 2`);
+    expect([fsm.indexes.includes(2), inFlight.size]).toEqual([false, 1]);
+  });
 });
 
 describe('FsmLoop backpressure', () => {
-  it('blocks the main loop while more than 128 batches are queued (S2, S65)', async () => {
+  // Covers S2, S65
+  it('blocks the main loop while more than 128 batches are queued', async () => {
     const { loop, fsm } = listSetUp({ count: 200, maxBatch: 1 });
     const gate = new Gate();
     fsm.onApply = gate.pass;

@@ -60,7 +60,8 @@ function replacing(index: number, term: number, opened: OpenSnapshot): Replaceme
 }
 
 describe('FsmLoop.takeSnapshot', () => {
-  it('captures the state between batches, with its last index and term (S139)', async () => {
+  // Covers S139
+  it('captures the state between batches, with its last index and term', async () => {
     const logs = [logOf(1, 1), logOf(2, 3), { ...logOf(3, 3), type: LogType.LogNoop }];
     const { loop, fsm } = setUp({ logs });
     loop.applyUpTo(3);
@@ -77,6 +78,7 @@ describe('FsmLoop.takeSnapshot', () => {
   const storing = { storeConfiguration: () => {} };
   const batching = { applyBatch: (logs: readonly Log[]) => logs.map(() => undefined) };
 
+  // Covers S137, S138, S139
   it.each<[string, Log, object, number]>([
     ['excludes a no-op for a basic FSM', noop, {}, 1],
     ['includes a barrier for a basic FSM', barrier, {}, 2],
@@ -84,7 +86,7 @@ describe('FsmLoop.takeSnapshot', () => {
     ['includes a configuration for a ConfigurationStore', change, storing, 2],
     ['includes a configuration for a batching FSM', change, batching, 2],
     ['includes a barrier for a batching FSM', barrier, batching, 2],
-  ])('returns a snapshot index that %s (S137, S138, S139)', async (_what, last, methods, index) => {
+  ])('returns a snapshot index that %s', async (_what, last, methods, index) => {
     const { loop, fsm } = setUp({ logs: [logOf(1, 3), last] });
     Object.assign(fsm, methods);
     loop.applyUpTo(2);
@@ -92,7 +94,8 @@ describe('FsmLoop.takeSnapshot', () => {
     expect((await loop.takeSnapshot()).index).toBe(index);
   });
 
-  it('waits for the current batch to finish (S140)', async () => {
+  // Covers S140
+  it('waits for the current batch to finish', async () => {
     const { loop, fsm } = setUp({ count: 8, maxBatch: 4 });
     const gate = new Gate();
     fsm.onApply = gate.pass;
@@ -103,7 +106,8 @@ describe('FsmLoop.takeSnapshot', () => {
     expect((await taken).index).toBe(4);
   });
 
-  it('rejects if nothing has been applied since startup (S15)', async () => {
+  // Covers S15
+  it('rejects if nothing has been applied since startup', async () => {
     await expect(setUp({ appliedIndex: 7 }).loop.takeSnapshot()).rejects.toBe(
       ErrNothingNewToSnapshot,
     );
@@ -124,7 +128,8 @@ describe('FsmLoop.takeSnapshot', () => {
 });
 
 describe('FsmLoop.restore', () => {
-  it('waits for earlier entries, and replaces the state (S140, S141)', async () => {
+  // Covers S140, S141
+  it('waits for earlier entries, and replaces the state', async () => {
     const { loop, fsm } = setUp({ count: 4 });
     const gate = new Gate();
     fsm.onApply = gate.pass;
@@ -163,7 +168,8 @@ describe('FsmLoop.restore', () => {
     expect(fsm.indexes).toEqual([10]);
   });
 
-  it('closes the reader and reports the snapshot ID on failure (S141)', async () => {
+  // Covers S141
+  it('closes the reader and reports the snapshot ID on failure', async () => {
     const { loop, fsm } = setUp();
     const opened = snapshotOf([]);
     fsm.restore = () => Promise.reject(new Error('bad bytes'));

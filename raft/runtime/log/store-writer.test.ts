@@ -148,7 +148,8 @@ describe('StoreWriter with a store that has no optional methods', () => {
     ]);
   });
 
-  it('treats a vote as durable only after its last key is written (rule 9)', async () => {
+  // Covers rule 9
+  it('treats a vote as durable only after its last key is written', async () => {
     const { writer, store } = newStoreWriter(new HookedStore());
     const gate = new Gate();
     store.onWrite = (what) => (what.startsWith('LastVoteTerm') ? gate.pass() : undefined);
@@ -295,7 +296,8 @@ describe('StoreWriter failures', () => {
 });
 
 describe('StoreWriter.close', () => {
-  it('lets the current write finish and drops queued writes (rule 19)', async () => {
+  // Covers rule 19
+  it('lets the current write finish and drops queued writes', async () => {
     const { writer, store, gate } = setUpBlocked();
     const first = writer.persistHardState(1, null);
     const second = writer.persistHardState(2, null);

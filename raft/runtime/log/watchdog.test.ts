@@ -179,10 +179,11 @@ describe('Watchdog with a saturated thread pool', () => {
 });
 
 describe('a hung disk read', () => {
+  // Covers #503
   it.each([
     ['the FSM needs an entry', 1],
     ['a follower needs an entry', 3],
-  ])('stops the leader when %s (#503)', async (_, count) => {
+  ])('stops the leader when %s', async (_, count) => {
     const stores = [0, 1, 2].map(() => new HookedStore());
     const fsm = new ListFSM();
     const { time, nodes, leader, raft, others } = await startWithLeader(count, (i) => ({

@@ -65,7 +65,8 @@ function setUp() {
 }
 
 describe('heartbeat fast path', () => {
-  it('responds to the known leader immediately, bypassing the main loop (S100)', () => {
+  // Covers S100
+  it('responds to the known leader immediately, bypassing the main loop', () => {
     const { node, send, posted } = setUp();
     const success = { term: TERM, success: true, lastLog: node.terms.lastIndex };
     expect(send(heartbeat('b'))?.response).toMatchObject(success);
@@ -89,6 +90,7 @@ describe('heartbeat fast path', () => {
     expect(posted).toEqual([]);
   });
 
+  // Covers S100, #695
   it.each([
     ['from a newer term', heartbeat('b', { term: TERM + 1 })],
     ['from an older term', heartbeat('b', { term: TERM - 1 })],
@@ -96,27 +98,29 @@ describe('heartbeat fast path', () => {
     ['with entries', heartbeat('b', { entries: [logOf(1, TERM)] })],
     ['with a commit index', heartbeat('b', { leaderCommitIndex: 1 })],
     ['with a previous entry', heartbeat('b', { prevLogEntry: 1, prevLogTerm: 1 })],
-  ])('does not handle a request %s (S100, #695)', async (_, request) => {
+  ])('does not handle a request %s', async (_, request) => {
     const { node, send, posted } = setUp();
     expect(send(request)).toBeNull();
     await turn();
     expect([posted, node.lastContactMs]).toEqual([['appendEntries'], undefined]);
   });
 
+  // Covers S100, #695
   it.each([
     ['a leader', { role: RaftState.Leader }],
     ['a candidate', { role: RaftState.Candidate }],
     ['a node in a newer term', { currentTerm: TERM + 1 }],
     ['a node that knows no leader', { leaderAddress: '' }],
     ['a node that follows another leader', { leaderAddress: addressOf('c'), leaderID: 'c' }],
-  ])('is disabled on %s (S100, #695)', (_, change) => {
+  ])('is disabled on %s', (_, change) => {
     const { node, send, posted } = setUp();
     Object.assign(node, change);
     expect(send(heartbeat('b'))).toBeNull();
     expect(posted).toEqual(['appendEntries']);
   });
 
-  it('is disabled until the term is durable (rule 7)', () => {
+  // Covers rule 7
+  it('is disabled until the term is durable', () => {
     const { send, posted, writer } = setUp();
     writer.durableTerm = TERM - 1;
     expect(send(heartbeat('b'))).toBeNull();
@@ -125,6 +129,7 @@ describe('heartbeat fast path', () => {
 });
 
 describe('Inbound', () => {
+  // Covers S97, test 50
   it.each([
     [4, false],
     [3, true],
@@ -132,7 +137,7 @@ describe('Inbound', () => {
     [1, false],
     [0, false], // implied by a legacy sender with no header
     [-1, false],
-  ])('accepts protocol version %i: %s (S97, test 50)', (protocolVersion, isAccepted) => {
+  ])('accepts protocol version %i: %s', (protocolVersion, isAccepted) => {
     const { send, posted } = setUp();
     const rpcHeader = { ...headerOf('c'), protocolVersion };
     const response = send(new RequestVoteRequest({ rpcHeader, term: 9 }));
@@ -140,7 +145,8 @@ describe('Inbound', () => {
     expect(posted).toEqual(isAccepted ? ['requestVote'] : []);
   });
 
-  it('responds with an error to an unknown request type (S98)', () => {
+  // Covers S98
+  it('responds with an error to an unknown request type', () => {
     const { inbound, node, posted } = setUp();
     const lines: string[] = [];
     Object.assign(node, {
@@ -155,7 +161,8 @@ describe('Inbound', () => {
     expect(posted).toEqual([]);
   });
 
-  it('ignores all requests, including heartbeats, after the node stops (rule 1)', () => {
+  // Covers rule 1
+  it('ignores all requests, including heartbeats, after the node stops', () => {
     const { send, posted, context } = setUp();
     context.isStopped = true;
     expect([send(heartbeat('b')), send(heartbeat('c')), posted]).toEqual([null, null, []]);
@@ -202,7 +209,8 @@ describe('inbound RPCs on a running node', () => {
     return responses;
   }
 
-  it('grants a vote only after persisting it (S4, S115)', async () => {
+  // Covers S4, S115
+  it('grants a vote only after persisting it', async () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
     const { time } = node.cluster;
@@ -226,7 +234,8 @@ describe('inbound RPCs on a running node', () => {
     await node.cluster.close();
   });
 
-  it('acknowledges entries, including duplicates, only once they are durable (S100, S110)', async () => {
+  // Covers S100, S110
+  it('acknowledges entries, including duplicates, only once they are durable', async () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
     const { time } = node.cluster;
@@ -284,7 +293,8 @@ describe('inbound RPCs on a running node', () => {
     await node.cluster.close();
   });
 
-  it('coalesces queued requests into one write and responds in order (rule 16)', async () => {
+  // Covers rule 16
+  it('coalesces queued requests into one write and responds in order', async () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
     const { time } = node.cluster;
@@ -326,7 +336,8 @@ describe('inbound RPCs on a running node', () => {
     await node.cluster.close();
   });
 
-  it('applies backpressure when 1,024 requests are waiting for the disk (S2)', async () => {
+  // Covers S2
+  it('applies backpressure when 1,024 requests are waiting for the disk', async () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
     const { time } = node.cluster;
@@ -364,7 +375,8 @@ describe('inbound RPCs on a running node', () => {
     await node.cluster.close();
   });
 
-  it('releases the stream of a rejected snapshot (S119, #212)', async () => {
+  // Covers S119, #212
+  it('releases the stream of a rejected snapshot', async () => {
     const node = await startSingleNode();
     const rpcHeader = headerOf('c');
     sendRequest(node, heartbeat('c', { term: 9 }));

@@ -22,7 +22,8 @@ async function cluster(count: number, options: TestNodeOptions = {}, seed = 1) {
 }
 
 describe('linearizable reads', () => {
-  it('verifies a leader that can reach a quorum (S67)', async () => {
+  // Covers S67
+  it('verifies a leader that can reach a quorum', async () => {
     for (const count of [1, 3]) {
       const { nodes, time, raft, others } = await cluster(count);
       expect(await time.error(raft.verifyLeader())).toBeNull();
@@ -32,7 +33,8 @@ describe('linearizable reads', () => {
     }
   });
 
-  it('fails verification and reads on a partitioned leader (S69)', async () => {
+  // Covers S69
+  it('fails verification and reads on a partitioned leader', async () => {
     const { nodes, time, leader, raft } = await cluster(3);
     nodes.isolate(leader);
     const verify = raft.verifyLeader();
@@ -65,7 +67,8 @@ describe('linearizable reads', () => {
     await nodes.close();
   });
 
-  it('retries if an uncommitted restore has replaced the state (rule 11)', async () => {
+  // Covers rule 11
+  it('retries if an uncommitted restore has replaced the state', async () => {
     const restore = newDeferred<void>();
     let pending: Promise<void> | undefined = restore.promise;
     const fsm = { fsmIndex: 65, untilFinished: () => pending };

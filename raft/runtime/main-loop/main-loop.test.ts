@@ -41,7 +41,8 @@ async function startBlockedLeader() {
 }
 
 describe('group commit', () => {
-  it('batches all proposals from one event loop turn into one write (S56)', async () => {
+  // Covers S56
+  it('batches all proposals from one event loop turn into one write', async () => {
     const { nodes, time, raft, store } = await startSingleLeader();
     store.writes.length = 0;
     for (let i = 0; i < 100; i += 1) raft.apply(utf8(`${i}`));
@@ -63,7 +64,8 @@ describe('group commit', () => {
     await nodes.close();
   });
 
-  it('splits proposals that exceed the batch limits (S56)', async () => {
+  // Covers S56
+  it('splits proposals that exceed the batch limits', async () => {
     const { nodes, time, raft, leader } = await startSingleLeader();
     for (let i = 0; i < 5000; i += 1) raft.apply(utf8('x'));
     const futures = [1, 2, 3].map(() => raft.apply(new Uint8Array(3 * 1024 * 1024)));
@@ -186,7 +188,8 @@ describe('a main loop under heavy RPC load', () => {
     await time.result(raft.shutdown());
   });
 
-  it('still responds promptly to local callers (S3)', async () => {
+  // Covers S3
+  it('still responds promptly to local callers', async () => {
     const store = new ExtendedHookedStore();
     const nodes = new TestCluster();
     const { time } = nodes;

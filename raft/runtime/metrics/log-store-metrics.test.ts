@@ -10,14 +10,16 @@ import { ErrLogNotFound } from '../../errors.ts';
 import { emitLogStoreMetrics, oldestLog } from './log-store-metrics.ts';
 import { Telemetry } from './telemetry.ts';
 
-it('returns the oldest entry, or ErrLogNotFound for an empty log (test 97)', async () => {
+// Covers test 97
+it('returns the oldest entry, or ErrLogNotFound for an empty log', async () => {
   const store = new InmemStore();
   await expect(oldestLog(store)).rejects.toBe(ErrLogNotFound);
   store.storeLogs([logOf(1234, 1), logOf(1235, 1), logOf(1236, 2)]);
   expect((await oldestLog(store)).index).toBe(1234);
 });
 
-it('retries if the oldest entry is deleted concurrently (S202)', async () => {
+// Covers S202
+it('retries if the oldest entry is deleted concurrently', async () => {
   const store = new HookedStore();
   store.inner.storeLogs([logOf(1, 1), logOf(2, 1), logOf(3, 1)]);
   store.onRead = (index) => {
@@ -26,7 +28,8 @@ it('retries if the oldest entry is deleted concurrently (S202)', async () => {
   expect((await oldestLog(store)).index).toBe(3);
 });
 
-it('rejects after failing twice to read the same oldest entry (S202)', async () => {
+// Covers S202
+it('rejects after failing twice to read the same oldest entry', async () => {
   const store = new HookedStore();
   store.inner.storeLogs([logOf(7, 1)]);
   let reads = 0;
@@ -56,14 +59,16 @@ async function agesOf(
   return reported;
 }
 
-it('reports the age of the first entry every 10 s until it is cancelled (test 98)', async () => {
+// Covers test 98
+it('reports the age of the first entry every 10 s until it is cancelled', async () => {
   const time = new VirtualTime();
   const store = new HookedStore();
   store.inner.storeLogs([{ ...logOf(1, 1), appendedAt: time.clock.wallTime() }, logOf(2, 1)]);
   expect(await agesOf(store, time, 35_000)).toEqual([10_000, 20_000, 30_000]);
 });
 
-it('reports an age of 0 for an empty log, a missing timestamp or a read error (S202)', async () => {
+// Covers S202
+it('reports an age of 0 for an empty log, a missing timestamp or a read error', async () => {
   const time = new VirtualTime();
   const store = new HookedStore();
   expect(await agesOf(store, time, 15_000)).toEqual([0]);

@@ -139,7 +139,8 @@ describe('non-pipelined AppendEntries', () => {
     }
   });
 
-  it('sends no entries for an empty range (S77)', async () => {
+  // Covers S77
+  it('sends no entries for an empty range', async () => {
     const { senders, sent, effect } = setUp();
     senders.append(effect({ first: 6, last: 5, prevIndex: 5 }));
     await turn();
@@ -147,7 +148,8 @@ describe('non-pipelined AppendEntries', () => {
   });
 });
 
-describe('stale requests (rule 6)', () => {
+// Covers rule 6
+describe('stale requests', () => {
   it.each([
     ['leadership is lost', 'leadership'],
     ['the peer’s epoch changes', 'epoch'],
@@ -180,7 +182,8 @@ describe('stale requests (rule 6)', () => {
 });
 
 describe('unreadable entries', () => {
-  it('falls back to a snapshot if the entry was compacted (S77)', async () => {
+  // Covers S77
+  it('falls back to a snapshot if the entry was compacted', async () => {
     const { senders, node, kinds, effect } = setUp();
     node.snapshotIndex = 9;
     senders.append(effect({ first: 8, last: 9, prevIndex: 7 }));
@@ -222,7 +225,8 @@ describe('unreadable entries', () => {
     expect(logged).toHaveBeenCalledOnce();
   });
 
-  it('reports a retryable failure if the store throws or rejects (S77)', async () => {
+  // Covers S77
+  it('reports a retryable failure if the store throws or rejects', async () => {
     for (const fault of [
       () => Promise.reject(new Error('slow disk')),
       () => {
@@ -311,7 +315,8 @@ describe('pipelined AppendEntries', () => {
     expect([pipeline.sent, pipeline.isClosed]).toEqual([[], true]);
   });
 
-  it('fails in-flight requests when the pipeline closes (S82)', async () => {
+  // Covers S82
+  it('fails in-flight requests when the pipeline closes', async () => {
     const { senders, pipeline, inputs, effect } = setUp();
     senders.append(effect({ pipelined: true }));
     await turn();
@@ -354,7 +359,8 @@ describe('pipelined AppendEntries', () => {
     expect(kinds()).toEqual(['appendSent', 'senderReady']);
   });
 
-  it('falls back to single requests if the transport does not support pipelining (S84)', async () => {
+  // Covers S84
+  it('falls back to single requests if the transport does not support pipelining', async () => {
     const { senders, trans, sent, kinds, effect } = setUp();
     trans.appendEntriesPipeline = () => Promise.reject(ErrPipelineReplicationNotSupported);
     senders.append(effect({ pipelined: true }));
@@ -363,7 +369,8 @@ describe('pipelined AppendEntries', () => {
     expect(sent).toHaveLength(1);
   });
 
-  it('reports a retryable failure if the pipeline cannot be opened (S84)', async () => {
+  // Covers S84
+  it('reports a retryable failure if the pipeline cannot be opened', async () => {
     const { senders, trans, inputs, effect } = setUp();
     trans.appendEntriesPipeline = () => {
       throw new Error('refused');

@@ -73,7 +73,8 @@ async function read(reader: AsyncIterable<Uint8Array>): Promise<string> {
 }
 
 describe('SnapshotLoop.take', () => {
-  it('stores and reports a snapshot, which can be opened only once (S145, S150, S151)', async () => {
+  // Covers S145, S150, S151
+  it('stores and reports a snapshot, which can be opened only once', async () => {
     const { loop, snaps, taken, fsm } = setUp();
     const future = loop.take();
     await future;
@@ -107,7 +108,8 @@ describe('SnapshotLoop.take', () => {
     expect(await loop.take().error()).toBeNull();
   });
 
-  it('fails until the committed configuration has been applied (S145)', async () => {
+  // Covers S145
+  it('fails until the committed configuration has been applied', async () => {
     const { loop, state, snaps, fsm } = setUp();
     state.configurationIndex = 11;
     const error = await loop.take().error();
@@ -118,7 +120,8 @@ describe('SnapshotLoop.take', () => {
     expect([snaps.list(), fsm.released]).toEqual([[], 1]);
   });
 
-  it('cancels the sink and releases the snapshot if persist fails (S140, S145)', async () => {
+  // Covers S140, S145
+  it('cancels the sink and releases the snapshot if persist fails', async () => {
     const { loop, fsm, snaps, taken } = setUp();
     fsm.onPersist = () => Promise.reject(new Error('disk is full'));
     const future = loop.take();
@@ -173,10 +176,11 @@ describe('SnapshotLoop.take', () => {
     expect([snaps.list(), taken]).toEqual([[], []]);
   });
 
+  // Covers S145
   it.each([
     ['create', 'failed to create snapshot: no'],
     ['close', 'failed to close snapshot: no'],
-  ])('reports a snapshot store failure during %s (S145)', async (step, text) => {
+  ])('reports a snapshot store failure during %s', async (step, text) => {
     const { loop, snaps, fsm } = setUp();
     const create = snaps.create.bind(snaps);
     snaps.create = (...args) => {

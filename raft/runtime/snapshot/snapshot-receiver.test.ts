@@ -110,7 +110,8 @@ function setUp() {
 }
 
 describe('SnapshotReceiver.receive', () => {
-  it('copies the snapshot to the sink and closes it (S120)', async () => {
+  // Covers S120
+  it('copies the snapshot to the sink and closes it', async () => {
     const { sink, receiver, receive } = setUp();
     receiver.registerStream(1, chunks(5).reader);
     expect(await receive(50)).toBeNull();
@@ -125,10 +126,11 @@ describe('SnapshotReceiver.receive', () => {
     expect(context.entries.isInMemory(1)).toBe(true);
   });
 
+  // Covers #651
   it.each([
     ['too long', 40],
     ['declared empty but has data', 0],
-  ])('discards a snapshot that is %s without writing the excess bytes (#651)', async (_, size) => {
+  ])('discards a snapshot that is %s without writing the excess bytes', async (_, size) => {
     const { sink, receiver, receive, lines } = setUp();
     receiver.registerStream(1, chunks(5).reader);
     const error = await receive(size);
@@ -140,7 +142,8 @@ describe('SnapshotReceiver.receive', () => {
     expect([sink.written, sink.calls]).toEqual([size, ['cancel']]);
   });
 
-  it.each([['too short', 60]])('discards a snapshot that is %s (S120)', async (_, size) => {
+  // Covers S120
+  it.each([['too short', 60]])('discards a snapshot that is %s', async (_, size) => {
     const { sink, receiver, receive, lines } = setUp();
     receiver.registerStream(1, chunks(5).reader);
     const error = await receive(size);
@@ -168,7 +171,8 @@ describe('SnapshotReceiver.receive', () => {
     expect(lines).toEqual(['error: failed to create snapshot to install']);
   });
 
-  it('discards the snapshot if the store cannot write or finalize it (S120)', async () => {
+  // Covers S120
+  it('discards the snapshot if the store cannot write or finalize it', async () => {
     const texts = { onWrite: 'failed to copy snapshot', read: 'failed to finalize snapshot' };
     for (const fault of ['onWrite', 'read'] as const) {
       const { sink, receiver, receive, lines } = setUp();
@@ -207,7 +211,8 @@ describe('SnapshotReceiver.receive', () => {
 describe('SnapshotReceiver with a slow store', () => {
   const never = () => new Promise<never>(() => {});
 
-  it.each(['create', 'close', 'cancel'] as const)('times out if %s hangs (#503)', async (call) => {
+  // Covers #503
+  it.each(['create', 'close', 'cancel'] as const)('times out if %s hangs', async (call) => {
     const { time, sink, store, receiver, receive, gaveUp: timedOut } = setUp();
     if (call === 'create') store.create = never;
     if (call === 'close') sink.onClose = never;

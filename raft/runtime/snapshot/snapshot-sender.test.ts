@@ -73,7 +73,8 @@ describe('SnapshotSender', () => {
     return { state, reader: read() };
   }
 
-  it('sends the metadata and releases the reader, even if partly read (S79)', async () => {
+  // Covers S79
+  it('sends the metadata and releases the reader, even if partly read', async () => {
     for (const reads of [true, false]) {
       const { state, reader } = readerOf();
       const { sender, trans, peer, inputs } = setUp(reader);
@@ -123,7 +124,8 @@ describe('SnapshotSender', () => {
     expect([opened, fatal]).toEqual([expected, []]);
   });
 
-  it('reports a transport error as a failed reply (S79)', async () => {
+  // Covers S79
+  it('reports a transport error as a failed reply', async () => {
     const { state, reader } = readerOf();
     const failing = setUp(reader);
     failing.trans.installSnapshot = () => {

@@ -27,7 +27,8 @@ class TrackingStore extends ExtendedHookedStore {
 }
 
 describe('startup', () => {
-  it('writes term 0 when the stores are empty (S11)', async () => {
+  // Covers S11
+  it('writes term 0 when the stores are empty', async () => {
     const { read, store } = setUp({ term: 0 });
     const { currentTerm, vote, terms, snapshotIndex, configurations } = await read();
     expect([currentTerm, vote, terms.lastIndex, snapshotIndex]).toEqual([0, null, 0, 0]);
@@ -35,7 +36,8 @@ describe('startup', () => {
     expect(store.writes).toEqual(['CurrentTerm=0']);
   });
 
-  it('loads the persisted term, vote, log and membership (S12)', async () => {
+  // Covers S12
+  it('loads the persisted term, vote, log and membership', async () => {
     const logs = [first, logOf(2, 1), configurationEntry(3, 2, voters('a')), logOf(4, 2)];
     const { read, inner } = setUp({ logs, term: 3 });
     inner.set(KEY_LAST_VOTE_CANDIDATE, utf8('b:1'));
@@ -57,7 +59,8 @@ describe('startup', () => {
     expect(await read()).toMatchObject({ currentTerm: 1, snapshotIndex: 0 });
   });
 
-  it('finds every configuration in a long log, with each kind of store (S12)', async () => {
+  // Covers S12
+  it('finds every configuration in a long log, with each kind of store', async () => {
     for (const Store of [ExtendedHookedStore, HookedStore, TrackingStore]) {
       const { inner, sources } = setUp();
       const store = new Store();
@@ -76,7 +79,8 @@ describe('startup', () => {
     }
   });
 
-  it('rewrites the term before acting on any stored state (S11)', async () => {
+  // Covers S11
+  it('rewrites the term before acting on any stored state', async () => {
     const { read, store, fsm } = setUp({
       logs: [first],
       term: 7,
@@ -137,7 +141,8 @@ describe('startup from a snapshot', () => {
     expect(store.inner.lastIndex()).toBe(11);
   });
 
-  it('reads only the metadata with noSnapshotRestoreOnStart (S17)', async () => {
+  // Covers S17
+  it('reads only the metadata with noSnapshotRestoreOnStart', async () => {
     const configuration = voters('a', 'd');
     const newest = { index: 10, term: 2, configuration, configurationIndex: 6, fault: 'x' };
     const { read, fsm } = setUp({ term: 2, snaps: snapshotsOf(newest) });
@@ -154,7 +159,8 @@ describe('startup from a snapshot', () => {
     expect(fsm.restores).toBe(0);
   });
 
-  it('falls back to the previous snapshot if the newest is unreadable (S16)', async () => {
+  // Covers S16
+  it('falls back to the previous snapshot if the newest is unreadable', async () => {
     const snaps = snapshotsOf(
       { index: 10, term: 2, fault: 'checksum mismatch' },
       { index: 5, term: 1, words: ['old'] },
@@ -193,7 +199,8 @@ describe('startup from a snapshot', () => {
     await expect(read()).rejects.toThrow('snapshot 2-5 cannot be read');
   });
 
-  it('falls back to the previous snapshot if the FSM rejects the newest (S16)', async () => {
+  // Covers S16
+  it('falls back to the previous snapshot if the FSM rejects the newest', async () => {
     const snaps = snapshotsOf(
       { index: 10, term: 2, words: ['new'] },
       { index: 5, term: 1, words: ['old'] },
@@ -212,14 +219,16 @@ describe('startup from a snapshot', () => {
     expect(fsm.applied).toEqual(['old']);
   });
 
-  it('fails if no snapshot is readable (S16)', async () => {
+  // Covers S16
+  it('fails if no snapshot is readable', async () => {
     const { read } = setUp({ term: 2, snaps: snapshotsOf({ index: 5, term: 1, fault: 'no' }) });
     await expect(read()).rejects.toThrow('failed to load any existing snapshots');
   });
 });
 
 describe('reconciling the log with the snapshot at startup', () => {
-  it('deletes a conflicting log left by a crash during snapshot installation (rule 8)', async () => {
+  // Covers rule 8
+  it('deletes a conflicting log left by a crash during snapshot installation', async () => {
     const snaps = snapshotsOf({ index: 10, term: 5 });
     const logs = [first, ...[2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12].map((i) => logOf(i, 2))];
     const { read, store } = setUp({ logs, term: 5, snaps });
@@ -306,7 +315,8 @@ describe('startup with corrupt state', () => {
     expect(store.inner.lastIndex()).toBe(before);
   });
 
-  it('rejects a gap between the newest readable snapshot and the log (#85)', async () => {
+  // Covers #85
+  it('rejects a gap between the newest readable snapshot and the log', async () => {
     const snaps = snapshotsOf({ index: 7, term: 1, fault: 'torn' }, { index: 5, term: 1 });
     const { read, store } = setUp({ logs: [logOf(8, 1)], snaps });
     await expect(read()).rejects.toThrow('entries 6 to 7 are missing');
@@ -320,7 +330,8 @@ describe('startup with corrupt state', () => {
     await expect(read()).rejects.toThrow('last vote term 4 is ahead of the current term 3');
   });
 
-  it('rejects a log whose last entry is missing (S11)', async () => {
+  // Covers S11
+  it('rejects a log whose last entry is missing', async () => {
     const { read, store } = setUp({ logs: [first] });
     store.lastIndex = () => 3;
     await expect(read()).rejects.toThrow('failed to get last log at index 3: log not found');
@@ -332,7 +343,8 @@ describe('startup with corrupt state', () => {
     await expect(read()).rejects.toThrow('no entry 1');
   });
 
-  it('fails if the log store’s lastIndex throws (S11)', async () => {
+  // Covers S11
+  it('fails if the log store’s lastIndex throws', async () => {
     const { read, store } = setUp();
     store.lastIndex = () => {
       throw new Error('corrupt page');
@@ -340,7 +352,8 @@ describe('startup with corrupt state', () => {
     await expect(read()).rejects.toThrow('failed to find last log: corrupt page');
   });
 
-  it('fails if the stable store is unreadable (S11)', async () => {
+  // Covers S11
+  it('fails if the stable store is unreadable', async () => {
     const { read, store } = setUp();
     store.getUint64 = () => {
       throw new Error('corrupt page');
@@ -352,7 +365,8 @@ describe('startup with corrupt state', () => {
 describe('hasExistingState', () => {
   const none: StableStore = new ExtendedHookedStore();
 
-  it('returns true if there is a term, a log entry or a snapshot (S19)', async () => {
+  // Covers S19
+  it('returns true if there is a term, a log entry or a snapshot', async () => {
     const empty = new ExtendedHookedStore();
     const withTerm = new ExtendedHookedStore();
     withTerm.inner.setUint64(KEY_CURRENT_TERM, 2);
@@ -373,7 +387,8 @@ describe('hasExistingState', () => {
     expect(await hasExistingState(interrupted, interrupted, snapshotsOf())).toBe(true);
   });
 
-  it('rejects if a store is unreadable (S19)', async () => {
+  // Covers S19
+  it('rejects if a store is unreadable', async () => {
     const fault = (): never => {
       throw new Error('no disk');
     };

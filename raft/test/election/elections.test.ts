@@ -53,7 +53,8 @@ function preVoteRequestFrom(from: TestNode, ahead = 1): RequestPreVoteRequest {
 }
 
 describe('a leader that loses its followers', () => {
-  it('steps down within two lease timeouts and reports no leader (S51, test 17)', async () => {
+  // Covers S51, test 17
+  it('steps down within two lease timeouts and reports no leader', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(2);
     const [follower] = firstOf(others, 1);
     expect((await raft.leaderCh().receive()).value).toBe(true);
@@ -73,7 +74,8 @@ describe('a leader that loses its followers', () => {
     await nodes.close();
   });
 
-  it('reports stepping down before the higher term is persisted (S51)', async () => {
+  // Covers S51
+  it('reports stepping down before the higher term is persisted', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3, () => ({
       store: new ExtendedHookedStore(),
     }));
@@ -100,7 +102,8 @@ describe('a leader that loses its followers', () => {
     await nodes.close();
   });
 
-  it('sets lastContact to the time it stepped down (S27, S49)', async () => {
+  // Covers S27, S49
+  it('sets lastContact to the time it stepped down', async () => {
     const { nodes, time, leader, raft } = await startWithLeader(3);
     nodes.isolate(leader);
     await time.until(() => !leader.isLeader, 'it steps down');
@@ -111,7 +114,8 @@ describe('a leader that loses its followers', () => {
 });
 
 describe('RequestVote in a cluster with a leader', () => {
-  it('is granted only to the leader or a transfer target (S111, S112, test 21)', async () => {
+  // Covers S111, S112, test 21
+  it('is granted only to the leader or a transfer target', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3);
     const [first, second] = firstOf(others, 2);
     const trans = standaloneTransport(nodes);
@@ -125,7 +129,8 @@ describe('RequestVote in a cluster with a leader', () => {
     await nodes.close();
   });
 
-  it('is denied to a removed server (S111, test 22, #476)', async () => {
+  // Covers S111, test 22, #476
+  it('is denied to a removed server', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     const [removed, follower] = firstOf(others, 2);
     await time.result(raft.removeServer(removed.id));
@@ -146,7 +151,8 @@ describe('RequestVote in a cluster with a leader', () => {
 });
 
 describe('a nonvoter with a much higher term', () => {
-  it('raises the cluster’s term once, after which leadership is stable (S111, test 23, #524, #483)', async () => {
+  // Covers S111, test 23, #524, #483
+  it('raises the cluster’s term once, after which leadership is stable', async () => {
     const cluster = await startWithLeader(3);
     const { nodes, time, leader, raft, others } = cluster;
     const [partitioned, other] = firstOf(others, 2);
@@ -181,6 +187,7 @@ describe('a nonvoter with a much higher term', () => {
 });
 
 describe('pre-vote', () => {
+  // Covers test 24
   it.each([
     [2, 3],
     [3, 2],
@@ -188,33 +195,31 @@ describe('pre-vote', () => {
     [2, 1],
     [3, 0],
     [0, 3],
-  ])(
-    'elects a new leader when enabled on %i servers and disabled on %i (test 24)',
-    async (on, off) => {
-      const many = on > off ? { count: on, off: false } : { count: off, off: true };
-      const nodes = await new TestCluster().start(many.count, () => ({
-        config: { preVoteDisabled: many.off },
-      }));
-      const { time } = nodes;
-      const first = await nodes.leader();
-      for (let i = many.count; i < on + off; i += 1) {
-        const added = nodes.add({ config: { preVoteDisabled: !many.off } });
-        nodes.connect();
-        await added.start();
-        await time.result(first.raft.addVoter(added.id, added.address));
-      }
-      const leader = await nodes.leader();
-      nodes.isolate(leader);
-      const rest = nodes.nodes.filter((node) => node !== leader);
-      const next = await nodes.leader(rest);
-      expect(next.id).not.toBe(leader.id);
-      await time.until(() => !leader.isLeader, 'the old one steps down');
-      expect(await time.error(next.raft.apply(utf8('x')))).toBeNull();
-      await nodes.close();
-    },
-  );
+  ])('elects a new leader when enabled on %i servers and disabled on %i', async (on, off) => {
+    const many = on > off ? { count: on, off: false } : { count: off, off: true };
+    const nodes = await new TestCluster().start(many.count, () => ({
+      config: { preVoteDisabled: many.off },
+    }));
+    const { time } = nodes;
+    const first = await nodes.leader();
+    for (let i = many.count; i < on + off; i += 1) {
+      const added = nodes.add({ config: { preVoteDisabled: !many.off } });
+      nodes.connect();
+      await added.start();
+      await time.result(first.raft.addVoter(added.id, added.address));
+    }
+    const leader = await nodes.leader();
+    nodes.isolate(leader);
+    const rest = nodes.nodes.filter((node) => node !== leader);
+    const next = await nodes.leader(rest);
+    expect(next.id).not.toBe(leader.id);
+    await time.until(() => !leader.isLeader, 'the old one steps down');
+    expect(await time.error(next.raft.apply(utf8('x')))).toBeNull();
+    await nodes.close();
+  });
 
-  it('prevents a partitioned follower from raising the term (test 25)', async () => {
+  // Covers test 25
+  it('prevents a partitioned follower from raising the term', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(5);
     const [partitioned] = firstOf(others, 1);
     const term = raft.currentTerm();
@@ -230,7 +235,8 @@ describe('pre-vote', () => {
     await nodes.close();
   });
 
-  it('is granted to the current leader (S118, test 26, #606)', async () => {
+  // Covers S118, test 26, #606
+  it('is granted to the current leader', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3);
     const [follower] = firstOf(others, 1);
     const response = standaloneTransport(nodes).requestPreVote(
@@ -242,7 +248,8 @@ describe('pre-vote', () => {
     await nodes.close();
   });
 
-  it('is rejected for other servers while a leader is known (S118, test 27)', async () => {
+  // Covers S118, test 27
+  it('is rejected for other servers while a leader is known', async () => {
     const { nodes, time, others } = await startWithLeader(3);
     const [follower, other] = firstOf(others, 2);
     const response = standaloneTransport(nodes).requestPreVote(
@@ -254,7 +261,8 @@ describe('pre-vote', () => {
     await nodes.close();
   });
 
-  it('does not count as contact with a leader (S27, test 28, #609)', async () => {
+  // Covers S27, test 28, #609
+  it('does not count as contact with a leader', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3, {
       config: { commitTimeout: 5000 },
     });
@@ -284,7 +292,8 @@ describe('pre-vote', () => {
 });
 
 describe('a transport without pre-vote', () => {
-  it('makes nodes log a warning and elect a leader without pre-vote (S31)', async () => {
+  // Covers S31
+  it('makes nodes log a warning and elect a leader without pre-vote', async () => {
     const nodes = new TestCluster();
     const suffrage = ServerSuffrage.Voter;
     for (let i = 0; i < 3; i += 1) nodes.add();
@@ -333,7 +342,8 @@ describe('role checks on API calls', () => {
     return errors as (RaftError | null)[];
   }
 
-  it('reject writes on a follower immediately, but allow getConfiguration (S29)', async () => {
+  // Covers S29
+  it('reject writes on a follower immediately, but allow getConfiguration', async () => {
     const cluster = await startWithLeader(3);
     const [follower] = firstOf(cluster.others, 1);
     const errors = await leaderOnlyErrors(cluster, follower);
@@ -345,7 +355,8 @@ describe('role checks on API calls', () => {
     await cluster.nodes.close();
   });
 
-  it('reject writes and bootstrapping on a candidate (S43)', async () => {
+  // Covers S43
+  it('reject writes and bootstrapping on a candidate', async () => {
     const cluster = await startWithLeader(3);
     const { nodes, time, others } = cluster;
     const [candidate] = firstOf(others, 1);
@@ -360,14 +371,16 @@ describe('role checks on API calls', () => {
     await nodes.close();
   });
 
-  it('reject bootstrapping on a leader (S48)', async () => {
+  // Covers S48
+  it('reject bootstrapping on a leader', async () => {
     const cluster = await startWithLeader(1);
     const again = cluster.raft.bootstrapCluster(votersOf(cluster));
     expect(await cluster.time.error(again)).toBe(ErrCantBootstrap);
     await cluster.nodes.close();
   });
 
-  it('fail pending requests promptly when leadership is lost (S49)', async () => {
+  // Covers S49
+  it('fail pending requests promptly when leadership is lost', async () => {
     const { nodes, time, leader, raft } = await startWithLeader(3);
     nodes.isolate(leader);
     const waiting = [raft.apply(utf8('x')), raft.barrier(), raft.verifyLeader()];

@@ -17,28 +17,32 @@ async function expectLeader(nodes: TestCluster, node: TestNode): Promise<void> {
 }
 
 describe('a leadership transfer', () => {
-  it('picks the most up-to-date voter (test 55)', async () => {
+  // Covers test 55
+  it('picks the most up-to-date voter', async () => {
     const { nodes, time, leader, raft } = await cluster(3);
     expect(await time.error(raft.leadershipTransfer())).toBeNull();
     expect(await nodes.leader()).not.toBe(leader);
     await nodes.close();
   });
 
-  it('fails without another voter (S90, test 56)', async () => {
+  // Covers S90, test 56
+  it('fails without another voter', async () => {
     const alone = await cluster(1);
     const error = await alone.time.error(alone.raft.leadershipTransfer());
     expect(error?.message).toBe('cannot find peer');
     await alone.nodes.close();
   });
 
-  it('does not choose a nonvoter (S90, test 65)', async () => {
+  // Covers S90, test 65
+  it('does not choose a nonvoter', async () => {
     const { nodes, time, raft, target } = await cluster(2);
     await time.result(raft.demoteVoter(target.id));
     expect((await time.error(raft.leadershipTransfer()))?.message).toBe('cannot find peer');
     await nodes.close();
   });
 
-  it('succeeds during writes in a seven-server cluster (test 57, test 58)', async () => {
+  // Covers test 57, test 58
+  it('succeeds during writes in a seven-server cluster', async () => {
     const { nodes, time, raft, target } = await cluster(7);
     const allowed = new Set<Error | null>([null, ErrNotLeader, ErrLeadershipTransferInProgress]);
     const errors: (Error | null)[] = [];
@@ -60,7 +64,8 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  it('fails for an unknown ID, a bad address or the leader itself (test 59, test 60, test 62)', async () => {
+  // Covers test 59, test 60, test 62
+  it('fails for an unknown ID, a bad address or the leader itself', async () => {
     const { nodes, time, leader, raft, target } = await cluster(3);
     const to = async (id: string, address: string) =>
       (await time.error(raft.leadershipTransferToServer(id, address)))?.message;
@@ -71,7 +76,8 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  it('waits for a lagging target to catch up (S91, test 61)', async () => {
+  // Covers S91, test 61
+  it('waits for a lagging target to catch up', async () => {
     const { nodes, time, raft, target } = await cluster(3);
     for (let i = 0; i < 1000; i += 1) raft.apply(utf8('x'));
     const transfer = raft.leadershipTransferToServer(target.id, target.address);
@@ -81,7 +87,8 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  it('rejects writes while in progress (S60, S93, test 53, test 63)', async () => {
+  // Covers S60, S93, test 53, test 63
+  it('rejects writes while in progress', async () => {
     const { nodes, time, leader, raft, target } = await cluster(3);
     nodes.isolate(target);
     await time.result(raft.apply(utf8('behind')));
@@ -110,7 +117,8 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  it('times out if the target does not catch up (S92, test 64)', async () => {
+  // Covers S92, test 64
+  it('times out if the target does not catch up', async () => {
     const { nodes, time, raft, target } = await cluster(3);
     nodes.isolate(target);
     for (let i = 0; i < 10_000; i += 1) raft.apply(utf8('x'));
@@ -122,7 +130,8 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  it('is rejected immediately on a follower or a stopped node (S89)', async () => {
+  // Covers S89
+  it('is rejected immediately on a follower or a stopped node', async () => {
     const { nodes, time, raft, target, leader } = await cluster(3);
     const other = target.raft;
     expect(await time.error(other.leadershipTransfer())).toBe(ErrNotLeader);
@@ -136,7 +145,8 @@ describe('a leadership transfer', () => {
     expect(leader.isLeader).toBe(false);
   });
 
-  it('does not hang if the node shuts down during it (S92, test 66)', async () => {
+  // Covers S92, test 66
+  it('does not hang if the node shuts down during it', async () => {
     const { nodes, time, raft, target } = await cluster(3);
     nodes.isolate(target);
     await time.result(raft.apply(utf8('behind')));
@@ -148,7 +158,8 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  it('can be triggered by sending TimeoutNow directly to a follower (S95)', async () => {
+  // Covers S95
+  it('can be triggered by sending TimeoutNow directly to a follower', async () => {
     const { nodes, time, leader, target } = await cluster(3);
     const rpc = leader.transport.timeoutNow(
       target.id,

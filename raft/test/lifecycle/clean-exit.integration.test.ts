@@ -82,10 +82,11 @@ process.on('exit', () => {
 });
 `;
 
+// Covers S161
 it.each([
   ['with the default PATH', process.env],
   ['without flock', { ...process.env, PATH: '' }],
-])('leaks no handles, timers or promises on shutdown, %s (S161)', async (_, env) => {
+])('leaks no handles, timers or promises on shutdown, %s', async (_, env) => {
   expect(existsSync('dist/bundle/index.js'), '`npm test` builds first').toBe(true);
   const args = ['--input-type=module', '--eval', PROGRAM];
   const { stdout } = await promisify(execFile)(process.execPath, args, { env, timeout: LIMIT_MS });

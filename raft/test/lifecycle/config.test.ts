@@ -28,13 +28,15 @@ async function withConfig(config: Partial<Config>, count = 3) {
 }
 
 describe('reloadConfig', () => {
-  it('updates all five reloadable options (S8, test 13)', async () => {
+  // Covers S8, test 13
+  it('updates all five reloadable options', async () => {
     const { nodes, raft } = await startWithLeader(1, { config: { leaderLeaseTimeout: 40 } });
     raft.reloadConfig(wanted);
     expect(raft.reloadableConfig()).toEqual(wanted);
     await nodes.close();
   });
 
+  // Covers S8, test 14
   it.each<[string, object, string]>([
     ['a snapshot interval of 1 ms', { snapshotInterval: 1 }, 'SnapshotInterval is too low'],
     ['a heartbeat timeout of 0', { heartbeatTimeout: 0 }, 'HeartbeatTimeout is too low'],
@@ -54,7 +56,7 @@ describe('reloadConfig', () => {
       { snapshotThreshold: '7' },
       'snapshotThreshold must be a whole number >= 0, got "7"',
     ],
-  ])('rejects %s and changes nothing (S8, test 14)', async (_what, changes, message) => {
+  ])('rejects %s and changes nothing', async (_what, changes, message) => {
     const { nodes, leader, raft } = await startWithLeader(1);
     const before = raft.reloadableConfig();
     expect(before).toEqual(pickReloadable(leader.config));
@@ -65,19 +67,18 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  it.each([null, undefined, 'config', 7])(
-    'rejects the non-object argument %s (S8)',
-    async (value) => {
-      const { nodes, raft } = await startWithLeader(1);
-      const call = () => Reflect.apply(raft.reloadConfig, raft, [value]);
-      expect(call).toThrow(
-        `config must be an object like the result of reloadableConfig(), got ${String(value)}`,
-      );
-      await nodes.close();
-    },
-  );
+  // Covers S8
+  it.each([null, undefined, 'config', 7])('rejects the non-object argument %s', async (value) => {
+    const { nodes, raft } = await startWithLeader(1);
+    const call = () => Reflect.apply(raft.reloadConfig, raft, [value]);
+    expect(call).toThrow(
+      `config must be an object like the result of reloadableConfig(), got ${String(value)}`,
+    );
+    await nodes.close();
+  });
 
-  it('neither retains nor mutates the caller’s config objects (S8)', async () => {
+  // Covers S8
+  it('neither retains nor mutates the caller’s config objects', async () => {
     const { nodes, leader, raft } = await startWithLeader(1);
     const before = { ...leader.config };
     const mine = { ...raft.reloadableConfig(), trailingLogs: 5 };
@@ -89,7 +90,8 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  it('makes a follower campaign sooner after a heartbeat timeout decrease (S9, test 20)', async () => {
+  // Covers S9, test 20
+  it('makes a follower campaign sooner after a heartbeat timeout decrease', async () => {
     const timeouts = { heartbeatTimeout: 5000, electionTimeout: 5000 };
     const { nodes, time, others, reload } = await withConfig(timeouts);
     const [follower] = firstOf(others, 1);
@@ -102,7 +104,8 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  it('keeps the leader when the heartbeat timeout is lowered on all nodes (S9)', async () => {
+  // Covers S9
+  it('keeps the leader when the heartbeat timeout is lowered on all nodes', async () => {
     const timeouts = { heartbeatTimeout: 5000, electionTimeout: 5000 };
     const { nodes, time, leader, raft, reload } = await withConfig(timeouts);
     await time.pass(1000);
@@ -113,7 +116,8 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  it('delays elections after a heartbeat timeout increase (S9)', async () => {
+  // Covers S9
+  it('delays elections after a heartbeat timeout increase', async () => {
     const { nodes, time, others, reload } = await withConfig({});
     const [follower] = firstOf(others, 1);
     reload(follower, { heartbeatTimeout: 5000, electionTimeout: 5000 });
@@ -125,7 +129,8 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  it('applies a new snapshotInterval, snapshotThreshold and trailingLogs (S8)', async () => {
+  // Covers S8
+  it('applies a new snapshotInterval, snapshotThreshold and trailingLogs', async () => {
     const config = { snapshotInterval: 100, snapshotThreshold: 1000, trailingLogs: 0 };
     const { nodes, time, leader, raft, reload } = await withConfig(config, 1);
     const snapshotted = () => {
@@ -159,7 +164,8 @@ describe('reloadConfig', () => {
 });
 
 describe('a leadership watcher', () => {
-  it('gets one notification from notifyCh for every change (S158, test 15)', async () => {
+  // Covers S158, test 15
+  it('gets one notification from notifyCh for every change', async () => {
     const notifyCh = new Channel<boolean>(1);
     const { nodes, time, raft } = await startWithLeader(1, { config: { notifyCh } });
     expect(notifyCh.tryReceive()).toEqual({ value: true });
@@ -189,7 +195,8 @@ describe('a leadership watcher', () => {
     expect(notifications.at(-1)).toBe(false);
   });
 
-  it('gets every notification from an unbuffered notifyCh without blocking the node (S158)', async () => {
+  // Covers S158
+  it('gets every notification from an unbuffered notifyCh without blocking the node', async () => {
     const notifyCh = new Channel<boolean>(0);
     const { nodes, time, leader, raft } = await startWithLeader(1, { config: { notifyCh } });
     expect(leader.isLeader).toBe(true);
@@ -200,7 +207,8 @@ describe('a leadership watcher', () => {
     await nodes.close();
   });
 
-  it('reads only the latest value from leaderCh, and none before the first change (S158)', async () => {
+  // Covers S158
+  it('reads only the latest value from leaderCh, and none before the first change', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(2);
     const [other] = firstOf(others, 1);
     expect(other.raft.leaderCh().tryReceive()).toBeUndefined();
@@ -234,24 +242,23 @@ describe('the default logger', () => {
     };
   };
 
+  // Covers S10
   it.each([
     ['DEBUG', ['[INFO]  raft: initial configuration: index=0 servers=[]\n']],
     ['WARN', []],
-  ] as const)(
-    'logs as "raft" in hclog format at level %s and above (S10)',
-    async (level, first) => {
-      const { lines, output } = written();
-      const { config: test, fsm, store, snaps, transport } = new TestCluster().add();
-      const { logger: _, ...config } = { ...test, logLevel: level, logOutput: output };
-      const before = { ...config };
-      const raft = await newRaft(config, fsm, store, store, snaps, transport);
-      expect(lines.slice(0, 1)).toEqual(first);
-      expect(config).toEqual(before);
-      await raft.shutdown();
-    },
-  );
+  ] as const)('logs as "raft" in hclog format at level %s and above', async (level, first) => {
+    const { lines, output } = written();
+    const { config: test, fsm, store, snaps, transport } = new TestCluster().add();
+    const { logger: _, ...config } = { ...test, logLevel: level, logOutput: output };
+    const before = { ...config };
+    const raft = await newRaft(config, fsm, store, store, snaps, transport);
+    expect(lines.slice(0, 1)).toEqual(first);
+    expect(config).toEqual(before);
+    await raft.shutdown();
+  });
 
-  it.each(['raft-net', 'snapshot'])('logs as %s at level INFO and above (S10)', (name) => {
+  // Covers S10
+  it.each(['raft-net', 'snapshot'])('logs as %s at level INFO and above', (name) => {
     const { lines, output } = written();
     const log = newLineLogger(name, output);
     log.trace({}, 'no');

@@ -8,7 +8,8 @@ import { Configuration } from '../../configuration.ts';
 import { getConfiguration } from '../../read-configuration.ts';
 
 describe('the standalone getConfiguration', () => {
-  it('returns the same configuration as the running node (test 8)', async () => {
+  // Covers test 8
+  it('returns the same configuration as the running node', async () => {
     const cluster = await new TestCluster().start(3);
     const leader = await cluster.leader();
     await cluster.time.result(leader.raft.apply(utf8('x')));
@@ -41,7 +42,8 @@ describe('the standalone getConfiguration', () => {
     await expect(reading).rejects.toThrow('snapshot 2-90 cannot be read');
   });
 
-  it('does not modify the config, stores, FSM or transport (S23)', async () => {
+  // Covers S23
+  it('does not modify the config, stores, FSM or transport', async () => {
     const { node, store, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 3, 2, ['three']);
     const { config, transport } = node;
@@ -56,7 +58,8 @@ describe('the standalone getConfiguration', () => {
     expect([store.writes, fsm.restores, handlers]).toEqual([[], 0, 0]);
   });
 
-  it('rejects an invalid config (S23)', async () => {
+  // Covers S23
+  it('rejects an invalid config', async () => {
     const { node } = await stoppedNode();
     const config = { ...node.config, localID: '' };
     const reading = getConfiguration(config, node.fsm, ...(await empty()));
@@ -70,7 +73,8 @@ async function empty() {
 }
 
 describe('hasExistingState', () => {
-  it('returns true once a new node has joined and caught up (S19, test 7)', async () => {
+  // Covers S19, test 7
+  it('returns true once a new node has joined and caught up', async () => {
     const cluster = await new TestCluster().start(1);
     const leader = await cluster.leader();
     const added = cluster.add();

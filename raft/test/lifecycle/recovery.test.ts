@@ -17,7 +17,8 @@ function recover(node: TestNode, configuration: Configuration, fsm = node.fsm): 
 }
 
 describe('recoverCluster', () => {
-  it('rejects a node with no existing state (S21, test 5)', async () => {
+  // Covers S21, test 5
+  it('rejects a node with no existing state', async () => {
     const node = new TestCluster().add();
     await expect(recover(node, voters('a'))).rejects.toThrow(
       'refused to recover cluster with no initial state, this is probably an operator error',
@@ -25,41 +26,40 @@ describe('recoverCluster', () => {
     expect(await node.snaps.list()).toEqual([]);
   });
 
-  it.each([0, 4, 25])(
-    'preserves %i commands, and the cluster restarts (S21, test 6)',
-    async (count) => {
-      const config = { trailingLogs: 10, snapshotThreshold: 5 };
-      const snaps = await Promise.all([diskSnapshots(), diskSnapshots(), diskSnapshots()]);
-      const cluster = await new TestCluster().start(3, (i) => {
-        const [own] = snaps.slice(i);
-        return own === undefined ? { config } : { config, snaps: own };
-      });
-      const leader = await cluster.leader();
-      await applyMany(cluster, leader, count);
-      await cluster.waitForConvergence(count);
-      const configuration = leader.raft.getConfiguration().configuration();
-      await cluster.close();
-      for (const node of cluster.nodes) {
-        const before = (await node.snaps.list()).length;
-        node.prepareRestart();
-        await recover(node, configuration);
-        expect((await node.snaps.list()).length).toBe(before + 1);
-        expect(await node.store.firstIndex()).toBe(0);
-        expect(await node.store.lastIndex()).toBe(0);
-        node.prepareRestart();
-      }
-      cluster.connect();
-      for (const node of cluster.nodes) await node.start();
-      await cluster.leader();
-      await cluster.waitForConvergence(count);
-      for (const { raft } of cluster.nodes) {
-        expect(raft.getConfiguration().configuration()).toEqual(configuration);
-      }
-      await cluster.close();
-    },
-  );
+  // Covers S21, test 6
+  it.each([0, 4, 25])('preserves %i commands, and the cluster restarts', async (count) => {
+    const config = { trailingLogs: 10, snapshotThreshold: 5 };
+    const snaps = await Promise.all([diskSnapshots(), diskSnapshots(), diskSnapshots()]);
+    const cluster = await new TestCluster().start(3, (i) => {
+      const [own] = snaps.slice(i);
+      return own === undefined ? { config } : { config, snaps: own };
+    });
+    const leader = await cluster.leader();
+    await applyMany(cluster, leader, count);
+    await cluster.waitForConvergence(count);
+    const configuration = leader.raft.getConfiguration().configuration();
+    await cluster.close();
+    for (const node of cluster.nodes) {
+      const before = (await node.snaps.list()).length;
+      node.prepareRestart();
+      await recover(node, configuration);
+      expect((await node.snaps.list()).length).toBe(before + 1);
+      expect(await node.store.firstIndex()).toBe(0);
+      expect(await node.store.lastIndex()).toBe(0);
+      node.prepareRestart();
+    }
+    cluster.connect();
+    for (const node of cluster.nodes) await node.start();
+    await cluster.leader();
+    await cluster.waitForConvergence(count);
+    for (const { raft } of cluster.nodes) {
+      expect(raft.getConfiguration().configuration()).toEqual(configuration);
+    }
+    await cluster.close();
+  });
 
-  it('writes a snapshot of the whole log with the new configuration (S21)', async () => {
+  // Covers S21
+  it('writes a snapshot of the whole log with the new configuration', async () => {
     const { node, store, snaps } = await stoppedNode();
     await recover(node, voters('a', 'c'));
     expect(node.applied).toHaveLength(3);
@@ -90,7 +90,8 @@ describe('recoverCluster', () => {
     await cluster.close();
   });
 
-  it('replays only commands, using apply() even if the FSM has optional methods (S21, S136)', async () => {
+  // Covers S21, S136
+  it('replays only commands, using apply() even if the FSM has optional methods', async () => {
     class ExtendedFSM extends ListFSM implements BatchingFSM, ConfigurationStore {
       readonly others: string[] = [];
       applyBatch(): unknown[] {
@@ -107,7 +108,8 @@ describe('recoverCluster', () => {
     expect([fsm.indexes, fsm.others]).toEqual([[2, 3, 4], []]);
   });
 
-  it('starts from the newest snapshot that can be read (S21)', async () => {
+  // Covers S21
+  it('starts from the newest snapshot that can be read', async () => {
     const { node, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 2, 2, ['two']);
     await storeSnapshot(snaps, 3, 2, ['three']);
@@ -121,7 +123,8 @@ describe('recoverCluster', () => {
     expect([meta?.index, meta?.term]).toEqual([4, 2]);
   });
 
-  it('fails if no snapshot can be read (S21)', async () => {
+  // Covers S21
+  it('fails if no snapshot can be read', async () => {
     const { node, store, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 3, 2, ['three']);
     snaps.open = () => Promise.reject(new Error('torn'));
@@ -131,7 +134,8 @@ describe('recoverCluster', () => {
     expect([store.writes, (await snaps.list()).length]).toEqual([[], 1]);
   });
 
-  it('rejects a gap between the snapshot and the log, and changes nothing (#85)', async () => {
+  // Covers #85
+  it('rejects a gap between the snapshot and the log, and changes nothing', async () => {
     const { node, store, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 1, 1, []);
     store.inner.deleteRange(1, 3);
@@ -153,7 +157,8 @@ describe('recoverCluster', () => {
     },
   );
 
-  it('does not replay a log that conflicts with the latest snapshot (#697)', async () => {
+  // Covers #697
+  it('does not replay a log that conflicts with the latest snapshot', async () => {
     const { node, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 3, 3, ['of another leader']);
     await recover(node, voters('a'));
@@ -162,7 +167,8 @@ describe('recoverCluster', () => {
     expect([meta?.index, meta?.term]).toEqual([3, 3]);
   });
 
-  it('does not delete from an empty log (S22)', async () => {
+  // Covers S22
+  it('does not delete from an empty log', async () => {
     const { node, store, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 4, 2, ['four']);
     store.inner.deleteRange(1, 4);
@@ -171,7 +177,8 @@ describe('recoverCluster', () => {
     expect([store.firstIndex(), store.lastIndex()]).toEqual([0, 0]);
   });
 
-  it('validates the config and the configuration before applying anything (S21)', async () => {
+  // Covers S21
+  it('validates the config and the configuration before applying anything', async () => {
     const { node } = await stoppedNode();
     node.config = { ...node.config, localID: '' };
     await expect(recover(node, voters('a'))).rejects.toThrow('LocalID cannot be empty');
@@ -180,6 +187,7 @@ describe('recoverCluster', () => {
     expect(node.applied).toEqual([]);
   });
 
+  // Covers S21
   it.each<[string, (parts: Awaited<ReturnType<typeof stoppedNode>>) => void]>([
     [
       'failed to check for existing state: failed to read current term: bad',
@@ -246,7 +254,7 @@ describe('recoverCluster', () => {
         if (node.fsm instanceof ListFSM) node.fsm.onPersist = fail;
       },
     ],
-  ])('reports the failed step and changes nothing: %s (S21)', async (text, injectFault) => {
+  ])('reports the failed step and changes nothing: %s', async (text, injectFault) => {
     const parts = await stoppedNode();
     injectFault(parts);
     const { node, store, snaps } = parts;
@@ -255,7 +263,8 @@ describe('recoverCluster', () => {
     if (!text.includes('list snapshots')) expect(await snaps.list()).toEqual([]);
   });
 
-  it('reports a failure to read the first index, and can be retried (S21)', async () => {
+  // Covers S21
+  it('reports a failure to read the first index, and can be retried', async () => {
     const { node, store } = await stoppedNode();
     const { firstIndex } = store;
     let reads = 0;
@@ -282,7 +291,8 @@ describe('recoverCluster', () => {
     expect([await snaps.list(), store.lastIndex()]).toEqual([[], 4]);
   });
 
-  it('can be retried after log compaction fails (S21)', async () => {
+  // Covers S21
+  it('can be retried after log compaction fails', async () => {
     const { node, store } = await stoppedNode();
     store.onWrite = (what) => (what.startsWith('delete') ? fail() : undefined);
     await expect(recover(node, voters('a', 'c'))).rejects.toThrow('log compaction failed: bad');
@@ -293,7 +303,8 @@ describe('recoverCluster', () => {
     expect(store.lastIndex()).toBe(0);
   });
 
-  it('lets an old leader continue with new servers from a peers.json (S21, test 70)', async () => {
+  // Covers S21, test 70
+  it('lets an old leader continue with new servers from a peers.json', async () => {
     const legacy = (id: string) => ({ config: { protocolVersion: 1, localID: `${id}:1` } });
     const ids = ['a', 'b', 'c', 'd', 'e'];
     const cluster = await new TestCluster().start(3, (i) => legacy(ids[i] ?? ''));

@@ -12,7 +12,8 @@ import { MemoryFileSystem } from '../../../testing/kit/memory-file-system.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { IDENTITY, KEY_CURRENT_TERM, readRecord, writeRecord } from '../../ports/stable.ts';
 
-it('performs startup validation, reads and writes in the same order as Go (S11)', async () => {
+// Covers S11
+it('performs startup validation, reads and writes in the same order as Go', async () => {
   const store = new HookedStore();
   const nodes = new TestCluster();
   const node = nodes.add({ store });
@@ -49,7 +50,8 @@ it('performs startup validation, reads and writes in the same order as Go (S11)'
   expect(order).toEqual([]);
 });
 
-it('leaves the stores open and reusable after shutdown (S161)', async () => {
+// Covers S161
+it('leaves the stores open and reusable after shutdown', async () => {
   let closed = 0;
   const store = Object.assign(new HookedStore(), {
     close: () => {
@@ -67,7 +69,8 @@ it('leaves the stores open and reusable after shutdown (S161)', async () => {
   expect(closed).toBe(0);
 });
 
-it('starts from a version 0 snapshot, reading the configuration from its peers (S16, S151)', async () => {
+// Covers S16, S151
+it('starts from a version 0 snapshot, reading the configuration from its peers', async () => {
   const fileSystem = new MemoryFileSystem();
   const snaps = await FileSnapshotStore.open('base', 3, { fileSystem, logger: silentLogger });
   const nodes = new TestCluster();

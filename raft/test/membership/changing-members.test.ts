@@ -47,7 +47,8 @@ function idsOf({ raft }: TestNode): string[] {
 }
 
 describe('a cluster undergoing membership changes', () => {
-  it('loses no writes when two servers join and two leave (test 159, test 160)', async () => {
+  // Covers test 159, test 160
+  it('loses no writes when two servers join and two leave', async () => {
     const cluster = await startWithLeader(3);
     const { nodes, time, leader, raft, others } = cluster;
     const writes = startSteadyWriter(cluster.nodes);
@@ -65,7 +66,8 @@ describe('a cluster undergoing membership changes', () => {
     await nodes.close();
   });
 
-  it('loses no writes when the leader of five servers is removed (test 161)', async () => {
+  // Covers test 161
+  it('loses no writes when the leader of five servers is removed', async () => {
     const cluster = await startWithLeader(5, { config: { shutdownOnRemove: false } });
     const { nodes, time, leader, raft, others } = cluster;
     const writes = startSteadyWriter(cluster.nodes);
@@ -114,7 +116,8 @@ describe('a cluster undergoing membership changes', () => {
     },
   );
 
-  it('holds no election when a server removed during a partition reconnects (test 162)', async () => {
+  // Covers test 162
+  it('holds no election when a server removed during a partition reconnects', async () => {
     const cluster = await startWithLeader(5);
     const { nodes, time, leader, raft, others } = cluster;
     const [gone, ...staying] = others;

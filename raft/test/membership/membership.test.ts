@@ -31,7 +31,8 @@ function gaugeOf(name: string, record: (value: number) => void): Meter {
 }
 
 describe('a membership change', () => {
-  it('lets a new node join, catch up and learn the configuration (test 41)', async () => {
+  // Covers test 41
+  it('lets a new node join, catch up and learn the configuration', async () => {
     const { nodes, time, leader, raft } = await cluster(2);
     await time.result(raft.apply(utf8('before')));
     const added = await join(nodes);
@@ -45,7 +46,8 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  it('is passed to the FSM’s storeConfiguration once committed (S136, test 42)', async () => {
+  // Covers S136, test 42
+  it('is passed to the FSM’s storeConfiguration once committed', async () => {
     const sizesByNode = new Map<TestNode, number[]>();
     const nodes = new TestCluster();
     const withStore = () => {
@@ -76,7 +78,8 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  it('is appended to the log even if it is a no-op (S125, test 47, test 48)', async () => {
+  // Covers S125, test 47, test 48
+  it('is appended to the log even if it is a no-op', async () => {
     const { time, nodes, raft, others } = await cluster(3);
     const [other] = others;
     if (other === undefined) throw new Error('no follower');
@@ -92,7 +95,8 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  it('is serialized with concurrent changes in request order (S129, S133)', async () => {
+  // Covers S129, S133
+  it('is serialized with concurrent changes in request order', async () => {
     const { nodes, time, raft, leader } = await cluster(1);
     const added = [await join(nodes), await join(nodes), await join(nodes)];
     const changes = added.map(({ id, address }) => raft.addNonvoter(id, address));
@@ -107,21 +111,24 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  it('is rejected if prevIndex does not match (S127)', async () => {
+  // Covers S127
+  it('is rejected if prevIndex does not match', async () => {
     const { nodes, time, raft } = await cluster(1);
     const error = await time.error(raft.addNonvoter('z', 'z:1', 99));
     expect(error?.message).toBe('configuration changed since 99 (latest is 1)');
     await nodes.close();
   });
 
-  it('is rejected on a follower (S133)', async () => {
+  // Covers S133
+  it('is rejected on a follower', async () => {
     const { nodes, time, others } = await cluster(3);
     const [other] = others;
     expect(await time.error(other?.raft.addVoter('z', 'z:1') ?? fail())).toBe(ErrNotLeader);
     await nodes.close();
   });
 
-  it('times out if the leader is too busy to accept it (S124)', async () => {
+  // Covers S124
+  it('times out if the leader is too busy to accept it', async () => {
     const { nodes, time, raft } = await cluster(1);
     let release = (): void => {};
     raft.registerObserver({
@@ -143,7 +150,8 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  it('times out while queued behind an earlier change (S124, S133)', async () => {
+  // Covers S124, S133
+  it('times out while queued behind an earlier change', async () => {
     const { nodes, time, raft, others } = await cluster(3, { leaderLeaseTimeout: 50 });
     nodes.isolate(...others);
     const first = raft.addNonvoter('y', 'y:1');
@@ -155,7 +163,8 @@ describe('a membership change', () => {
 });
 
 describe('an accepted membership change', () => {
-  it('returns its index when the FSM has applied it (S131)', async () => {
+  // Covers S131
+  it('returns its index when the FSM has applied it', async () => {
     const gate = new Gate();
     const fsm = new ListFSM();
     const nodes = await new TestCluster().start(1, () => ({ fsm }));
@@ -176,7 +185,8 @@ describe('an accepted membership change', () => {
     await nodes.close();
   });
 
-  it('notifies observers, is logged, and updates the raft.peers gauge (S132)', async () => {
+  // Covers S132
+  it('notifies observers, is logged, and updates the raft.peers gauge', async () => {
     const seen: unknown[] = [];
     const peers: number[] = [];
     const meter = gaugeOf('raft.peers', (value) => peers.push(value));
@@ -205,7 +215,8 @@ describe('an accepted membership change', () => {
     await nodes.close();
   });
 
-  it('takes effect immediately, so the new voter counts toward the next quorum (S24, S129)', async () => {
+  // Covers S24, S129
+  it('takes effect immediately, so the new voter counts toward the next quorum', async () => {
     const { nodes, time, raft } = await cluster(1);
     const change = raft.addVoter('z', 'z:1', 0, { unchecked: true });
     await time.pass(20);
@@ -218,7 +229,8 @@ describe('an accepted membership change', () => {
 });
 
 describe('removeServer', () => {
-  it('removes a follower and stops it from starting elections (S135, test 43)', async () => {
+  // Covers S135, test 43
+  it('removes a follower and stops it from starting elections', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3);
     const [gone, ...rest] = others;
     if (gone === undefined) throw new Error('no follower');
@@ -231,7 +243,8 @@ describe('removeServer', () => {
     await nodes.close();
   });
 
-  it('shuts down a leader that removes itself (S63, S134, test 44)', async () => {
+  // Covers S63, S134, test 44
+  it('shuts down a leader that removes itself', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3);
     expect(await time.error(raft.removeServer(leader.id))).toBeNull();
     await time.until(() => raft.state() === RaftState.Shutdown, 'it has shut down');
@@ -241,7 +254,8 @@ describe('removeServer', () => {
     await nodes.close();
   });
 
-  it('makes a removed leader a follower if shutdownOnRemove is false (S134, test 45)', async () => {
+  // Covers S134, test 45
+  it('makes a removed leader a follower if shutdownOnRemove is false', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3, { shutdownOnRemove: false });
     const errors: (Error | null)[] = [];
     for (let i = 0; i < 100; i += 1) {
@@ -259,7 +273,8 @@ describe('removeServer', () => {
     await nodes.close();
   });
 
-  it('fails without a quorum (test 46)', async () => {
+  // Covers test 46
+  it('fails without a quorum', async () => {
     const { nodes, time, raft, others } = await cluster(4);
     const [first, second, third] = others;
     if (first === undefined || second === undefined) throw new Error('no follower');
@@ -269,7 +284,8 @@ describe('removeServer', () => {
     await nodes.close();
   });
 
-  it('allows a removed follower to be added again (test 49)', async () => {
+  // Covers test 49
+  it('allows a removed follower to be added again', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3, { shutdownOnRemove: false });
     const [other] = others;
     if (other === undefined) throw new Error('no follower');

@@ -73,23 +73,22 @@ async function unsupportedMethods(nodes: TestCluster, raft: Raft): Promise<strin
 
 describe('protocol version', () => {
   const transfers = ['leadershipTransfer', 'leadershipTransferToServer'];
+  // Covers S89, S124
   it.each<[ProtocolVersion, string[]]>([
     [1, ['addVoter', 'removeServer', 'addNonvoter', 'demoteVoter', ...transfers]],
     [2, ['addNonvoter', 'demoteVoter', ...transfers]],
     [3, ['addPeer', 'removePeer']],
-  ])(
-    '%i rejects unsupported methods before any other check (S89, S124)',
-    async (version, known) => {
-      const nodes = new TestCluster();
-      const raft = await add(nodes, version).start();
-      expect(await unsupportedMethods(nodes, raft)).toEqual(known);
-      await nodes.time.error(raft.shutdown());
-      expect(await unsupportedMethods(nodes, raft)).toEqual(known);
-    },
-  );
+  ])('%i rejects unsupported methods before any other check', async (version, known) => {
+    const nodes = new TestCluster();
+    const raft = await add(nodes, version).start();
+    expect(await unsupportedMethods(nodes, raft)).toEqual(known);
+    await nodes.time.error(raft.shutdown());
+    expect(await unsupportedMethods(nodes, raft)).toEqual(known);
+  });
 
+  // Covers S11
   it.each<ProtocolVersion>([1, 2])(
-    '%i requires the server ID to equal its address (S11)',
+    '%i requires the server ID to equal its address',
     async (version) => {
       const node = new TestCluster().add({ config: { protocolVersion: version } });
       await expect(node.start()).rejects.toThrow(
@@ -100,7 +99,8 @@ describe('protocol version', () => {
 });
 
 describe('a cluster on a legacy protocol version', () => {
-  it('lets a version 1 leader add and remove a version 2 server by address (S124, test 51)', async () => {
+  // Covers S124, test 51
+  it('lets a version 1 leader add and remove a version 2 server by address', async () => {
     const { nodes, time, leader } = await clusterOf(1, 1);
     expect(await time.error(leader.raft.addNonvoter('z:1', 'z:1'))).toBe(ErrUnsupportedProtocol);
     expect(await time.error(leader.raft.demoteVoter('a:1'))).toBe(ErrUnsupportedProtocol);
@@ -117,7 +117,8 @@ describe('a cluster on a legacy protocol version', () => {
     await nodes.close();
   });
 
-  it('lets a version 2 leader add a version 3 server by ID and remove a legacy server (test 52)', async () => {
+  // Covers test 52
+  it('lets a version 2 leader add a version 3 server by ID and remove a legacy server', async () => {
     const { nodes, time, leader } = await clusterOf(2, 2);
     const added = add(nodes, 3);
     await added.start();
@@ -133,29 +134,27 @@ describe('a cluster on a legacy protocol version', () => {
     await nodes.close();
   });
 
+  // Covers S18
   it.each<[ProtocolVersion, number]>([
     [1, LogType.LogRemovePeerDeprecated],
     [2, LogType.LogConfiguration],
-  ])(
-    'writes backward-compatible configuration entries on version %i (S18)',
-    async (version, type) => {
-      const nodes = new TestCluster();
-      const node = add(nodes, version);
-      const raft = await node.start();
-      await nodes.time.result(raft.bootstrapCluster(new Configuration([serverOf(node)])));
-      await leaderOf(nodes);
-      const first = await node.store.getLog(1);
-      expect(first.type).toBe(LogType.LogRemovePeerDeprecated);
-      const { servers } = decodePeers(first.data ?? new Uint8Array(), node.transport);
-      expect(servers).toEqual([serverOf(node)]);
-      const change = raft.addPeer('a:1');
-      await nodes.time.result(change);
-      expect((await node.store.getLog(raft.lastIndex())).type).toBe(type);
-      await nodes.close();
-      node.prepareRestart(new ListFSM());
-      await node.start();
-      expect(addressesOf(node)).toEqual(['a:1']);
-      await nodes.close();
-    },
-  );
+  ])('writes backward-compatible configuration entries on version %i', async (version, type) => {
+    const nodes = new TestCluster();
+    const node = add(nodes, version);
+    const raft = await node.start();
+    await nodes.time.result(raft.bootstrapCluster(new Configuration([serverOf(node)])));
+    await leaderOf(nodes);
+    const first = await node.store.getLog(1);
+    expect(first.type).toBe(LogType.LogRemovePeerDeprecated);
+    const { servers } = decodePeers(first.data ?? new Uint8Array(), node.transport);
+    expect(servers).toEqual([serverOf(node)]);
+    const change = raft.addPeer('a:1');
+    await nodes.time.result(change);
+    expect((await node.store.getLog(raft.lastIndex())).type).toBe(type);
+    await nodes.close();
+    node.prepareRestart(new ListFSM());
+    await node.start();
+    expect(addressesOf(node)).toEqual(['a:1']);
+    await nodes.close();
+  });
 });

@@ -37,6 +37,7 @@ describe('a node with a faulty FSM', () => {
     },
   );
 
+  // Covers S137, S138
   it.each([
     ['throws', 'apply', failures.throws, 'on purpose'],
     ['rejects', 'apply', failures.rejects, 'on purpose'],
@@ -67,50 +68,46 @@ describe('a node with a faulty FSM', () => {
       async () => null,
       'invalid number of responses: expected',
     ],
-  ])(
-    'stops and settles all futures if the FSM %s (S137, S138)',
-    async (_name, method, fault, text) => {
-      const armed = { isOn: false };
-      const validResults = (logs: readonly unknown[]) => logs.map(() => undefined);
-      const faulty = (arg: readonly unknown[]) => {
-        if (armed.isOn) return fault?.();
-        return method === 'applyBatch' ? validResults(arg) : undefined;
-      };
-      const { cluster, time, node, raft } = await startSingleNode(withFault({ [method]: faulty }));
-      await time.result(raft.apply(utf8('kept')));
-      armed.isOn = true;
-      const futures = ['x', 'y', 'z'].map((command) => raft.apply(utf8(command)));
-      for (const future of futures) {
-        expect(await time.error(future)).toBeInstanceOf(Error);
-        expect(future.outcome()).toBe('unknown');
-      }
-      expect(raft.fatal?.message).toContain(text);
-      expect(raft.state()).toBe(RaftState.Shutdown);
-      expect(await time.error(raft.apply(utf8('late')))).toBe(ErrRaftShutdown);
-      await time.result(node.stop());
-      node.prepareRestart();
-      await node.start();
-      await cluster.leader();
-      await time.result(node.raft.barrier());
-      expect(node.applied.slice(0, 2)).toEqual(['kept', 'x']);
-      await cluster.close();
-    },
-  );
+  ])('stops and settles all futures if the FSM %s', async (_name, method, fault, text) => {
+    const armed = { isOn: false };
+    const validResults = (logs: readonly unknown[]) => logs.map(() => undefined);
+    const faulty = (arg: readonly unknown[]) => {
+      if (armed.isOn) return fault?.();
+      return method === 'applyBatch' ? validResults(arg) : undefined;
+    };
+    const { cluster, time, node, raft } = await startSingleNode(withFault({ [method]: faulty }));
+    await time.result(raft.apply(utf8('kept')));
+    armed.isOn = true;
+    const futures = ['x', 'y', 'z'].map((command) => raft.apply(utf8(command)));
+    for (const future of futures) {
+      expect(await time.error(future)).toBeInstanceOf(Error);
+      expect(future.outcome()).toBe('unknown');
+    }
+    expect(raft.fatal?.message).toContain(text);
+    expect(raft.state()).toBe(RaftState.Shutdown);
+    expect(await time.error(raft.apply(utf8('late')))).toBe(ErrRaftShutdown);
+    await time.result(node.stop());
+    node.prepareRestart();
+    await node.start();
+    await cluster.leader();
+    await time.result(node.raft.barrier());
+    expect(node.applied.slice(0, 2)).toEqual(['kept', 'x']);
+    await cluster.close();
+  });
 
-  it.each(Object.entries(failures))(
-    'stops if storeConfiguration %s (S201)',
-    async (_name, fault) => {
-      const nodes = new TestCluster();
-      await nodes.start(1, () => ({ fsm: withFault({ storeConfiguration: fault }) }));
-      const [node] = nodes.nodes;
-      await nodes.time.until(() => node?.raft.fatal !== null, 'the node has stopped');
-      expect(node?.raft.fatal?.message).toContain('on purpose');
-      await nodes.close();
-    },
-  );
+  // Covers S201
+  it.each(Object.entries(failures))('stops if storeConfiguration %s', async (_name, fault) => {
+    const nodes = new TestCluster();
+    await nodes.start(1, () => ({ fsm: withFault({ storeConfiguration: fault }) }));
+    const [node] = nodes.nodes;
+    await nodes.time.until(() => node?.raft.fatal !== null, 'the node has stopped');
+    expect(node?.raft.fatal?.message).toContain('on purpose');
+    await nodes.close();
+  });
 
+  // Covers S145
   it.each([...Object.entries(failures), ...Object.entries(garbage)])(
-    'fails only the snapshot if snapshot() %s (S145)',
+    'fails only the snapshot if snapshot() %s',
     async (_name, fault) => {
       const { cluster, time, raft } = await startSingleNode(withFault({ snapshot: fault }));
       await time.result(raft.apply(utf8('x')));
@@ -123,8 +120,9 @@ describe('a node with a faulty FSM', () => {
     },
   );
 
+  // Covers S145
   it.each(Object.entries(failures))(
-    'fails only the snapshot if persist() %s (S145)',
+    'fails only the snapshot if persist() %s',
     async (_name, fault) => {
       let released = 0;
       const release = () => {
@@ -141,25 +139,23 @@ describe('a node with a faulty FSM', () => {
     },
   );
 
-  it.each(Object.entries(failures))(
-    'refuses to start if restore() %s (S16)',
-    async (_name, fault) => {
-      const { cluster, time, node, raft } = await startSingleNode(new ListFSM());
-      await time.result(raft.apply(utf8('x')));
-      await time.result(raft.snapshot());
-      await time.result(node.stop());
-      node.prepareRestart(withFault({ restore: fault }));
-      await expect(time.result(node.start())).rejects.toMatchObject({
-        code: 'ERR_STARTUP',
-        message: 'failed to load any existing snapshots',
-      });
-      expect(node.lines).toContain('error: failed to restore snapshot');
-      node.prepareRestart();
-      await node.start();
-      expect(node.applied).toEqual(['x']);
-      await cluster.close();
-    },
-  );
+  // Covers S16
+  it.each(Object.entries(failures))('refuses to start if restore() %s', async (_name, fault) => {
+    const { cluster, time, node, raft } = await startSingleNode(new ListFSM());
+    await time.result(raft.apply(utf8('x')));
+    await time.result(raft.snapshot());
+    await time.result(node.stop());
+    node.prepareRestart(withFault({ restore: fault }));
+    await expect(time.result(node.start())).rejects.toMatchObject({
+      code: 'ERR_STARTUP',
+      message: 'failed to load any existing snapshots',
+    });
+    expect(node.lines).toContain('error: failed to restore snapshot');
+    node.prepareRestart();
+    await node.start();
+    expect(node.applied).toEqual(['x']);
+    await cluster.close();
+  });
 
   it('reports a full disk, not corruption, if restore() hits ENOSPC on startup', async () => {
     const { time, cluster, node, raft } = await startSingleNode(withFault({}));
@@ -172,7 +168,8 @@ describe('a node with a faulty FSM', () => {
     await cluster.close();
   });
 
-  it('names the FSM in the shutdown error if apply() hangs (S143, S161)', async () => {
+  // Covers S143, S161
+  it('names the FSM in the shutdown error if apply() hangs', async () => {
     const { time, raft } = await startSingleNode(withFault({ apply: silence['never settles'] }));
     const future = raft.apply(utf8('x'));
     await time.pass(100);

@@ -124,18 +124,16 @@ async function restartWithFault(subject: Subject, method: string, fault: Fault):
 describe('startup with a faulty store', () => {
   const reads = ['firstIndex', 'lastIndex', 'getLog', 'getLogRange', 'get', 'getUint64', 'list'];
 
-  it.each(pairs(reads, failures))(
-    'reports the error if %s %s (S11, S16)',
-    async (method, _name, fault) => {
-      const subject = await startSingleNode();
-      const thrown = await restartWithFault(subject, method, fault);
-      expect(thrown).toBeInstanceOf(Error);
-      expect(thrown).toHaveProperty('message', expect.stringContaining('on purpose'));
-      await restartHealthy(subject);
-      expect(subject.node.applied).toEqual(['a', 'b', 'c']);
-      await subject.cluster.close();
-    },
-  );
+  // Covers S11, S16
+  it.each(pairs(reads, failures))('reports the error if %s %s', async (method, _name, fault) => {
+    const subject = await startSingleNode();
+    const thrown = await restartWithFault(subject, method, fault);
+    expect(thrown).toBeInstanceOf(Error);
+    expect(thrown).toHaveProperty('message', expect.stringContaining('on purpose'));
+    await restartHealthy(subject);
+    expect(subject.node.applied).toEqual(['a', 'b', 'c']);
+    await subject.cluster.close();
+  });
 
   it.each(pairs([...reads, 'setUint64'], silence))(
     'times out if %s %s',
@@ -210,8 +208,9 @@ describe('startup with a faulty store', () => {
 });
 
 describe('a running node with a faulty store', () => {
+  // Covers S57, S201
   it.each(pairs(['storeLogs'], failures, silence))(
-    'stops without losing acknowledged writes if %s %s (S57, S201)',
+    'stops without losing acknowledged writes if %s %s',
     async (method, name, fault) => {
       const subject = await startSingleNode();
       const { cluster, node, store } = subject;
@@ -232,8 +231,9 @@ describe('a running node with a faulty store', () => {
     },
   );
 
+  // Covers S148
   it.each(pairs(['firstIndex', 'deleteRange'], failures, silence))(
-    'stops without losing acknowledged writes if %s %s during compaction (S148)',
+    'stops without losing acknowledged writes if %s %s during compaction',
     async (method, _name, fault) => {
       const subject = await startSingleNode();
       const { cluster, node, store } = subject;
@@ -248,8 +248,9 @@ describe('a running node with a faulty store', () => {
     },
   );
 
+  // Covers S145
   it.each(pairs(['create'], failures))(
-    'fails only the snapshot if SnapshotStore.%s %s (S145)',
+    'fails only the snapshot if SnapshotStore.%s %s',
     async (method, _name, fault) => {
       const subject = await startSingleNode();
       const { cluster, node, snaps } = subject;
@@ -263,8 +264,9 @@ describe('a running node with a faulty store', () => {
     },
   );
 
+  // Covers S150
   it.each(pairs(['open'], failures))(
-    'fails to open a snapshot if SnapshotStore.%s %s (S150)',
+    'fails to open a snapshot if SnapshotStore.%s %s',
     async (method, _name, fault) => {
       const { cluster, node, snaps } = await startSingleNode();
       const future = node.raft.snapshot();

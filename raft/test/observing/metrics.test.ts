@@ -90,7 +90,8 @@ it('counts every election round, but the heartbeat timeout only once', async () 
   expect(leader.isLeader).toBe(true);
 });
 
-it('measures commit latency and log write latency (S63)', async () => {
+// Covers S63
+it('measures commit latency and log write latency', async () => {
   const { time, leader, others, meter } = await cluster(3);
   await time.pass(100);
   for (const node of others) storeOf(node).onWrite = () => node.clock.sleep(7);
@@ -148,7 +149,8 @@ it('measures FSM apply, snapshot and restore durations', async () => {
   expect(meter.values('raft.fsm.lastRestoreDuration')).toHaveLength(1);
 });
 
-it('records each voter’s lastContact on every lease check (S51)', async () => {
+// Covers S51
+it('records each voter’s lastContact on every lease check', async () => {
   const { time, meter } = await cluster(3, { leaderLeaseTimeout: 40 });
   await time.pass(400);
   const samples = meter.values('raft.leader.lastContact');
@@ -157,7 +159,8 @@ it('records each voter’s lastContact on every lease check (S51)', async () => 
   for (const ms of samples) expect(ms).toBeLessThanOrEqual(40);
 });
 
-it('reports oldestLogAge every 10 s, only on the leader (S202)', async () => {
+// Covers S202
+it('reports oldestLogAge every 10 s, only on the leader', async () => {
   const { time, leader, meter } = await cluster(3);
   await time.pass(25_000);
   expect(meter.values('raft.leader.oldestLogAge')).toHaveLength(2);
@@ -221,7 +224,8 @@ it('creates each instrument only once across leader changes', async () => {
   expect(names).toEqual([...new Set(names)]);
 });
 
-it('includes time spent waiting for the disk in main loop saturation (S197)', async () => {
+// Covers S197
+it('includes time spent waiting for the disk in main loop saturation', async () => {
   const { time, leader, others } = await cluster(3);
   const [follower] = others;
   if (follower === undefined) throw new Error('expected a follower');

@@ -9,7 +9,8 @@ import { Raft } from '../../raft.ts';
 import { RaftState } from '../../state.ts';
 
 describe('observers', () => {
-  it('receive observations until they are deregistered (S155)', async () => {
+  // Covers S155
+  it('receive observations until they are deregistered', async () => {
     const { nodes, time, leader, others } = await startWithLeader(2);
     const received: string[] = [];
     const observer = newObserver(null, false, ({ data, raft }: Observation) => {
@@ -44,7 +45,8 @@ describe('observers', () => {
     expect(raft.fatal).toBeNull();
   });
 
-  it('receive every kind of observation with its fields (S156)', async () => {
+  // Covers S156
+  it('receive every kind of observation with its fields', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     const [other] = others;
     if (other === undefined) throw new Error('no follower');
@@ -114,7 +116,8 @@ describe('observers', () => {
     expect(states).toEqual([{ kind: 'RaftState', state: RaftState.Shutdown }]);
   });
 
-  it('stall the node, including voting, while a blocking channel is full (S157)', async () => {
+  // Covers S157
+  it('stall the node, including voting, while a blocking channel is full', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3);
     const [blocked, other] = others;
     if (blocked === undefined || other === undefined) throw new Error('expected two followers');
@@ -137,7 +140,8 @@ describe('observers', () => {
     await read;
   });
 
-  it('drop observations without stalling the node if a non-blocking channel is full (S157)', async () => {
+  // Covers S157
+  it('drop observations without stalling the node if a non-blocking channel is full', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3);
     const channel = new Channel<Observation>(1);
     const observers = others.map(({ raft }) => {
@@ -153,7 +157,8 @@ describe('observers', () => {
     await nodes.close();
   });
 
-  it('each receive every observation once, even if registered twice (S157)', async () => {
+  // Covers S157
+  it('each receive every observation once, even if registered twice', async () => {
     const { nodes, time, leader } = await startWithLeader(1);
     const channels = [new Channel<Observation>(9), new Channel<Observation>(9)];
     const observers = channels.map((channel) => newObserver(channel, true, null));

@@ -219,12 +219,14 @@ function effectsOf({ list }: Effects): unknown[] {
 }
 
 describe('the AppendEntries term check', () => {
-  it('rejects a stale term without changing state (S101, S102)', () => {
+  // Covers S101, S102
+  it('rejects a stale term without changing state', () => {
     const sent = request([1, 2, 2, 2, 3, 3, 3, 4], 7, 1, { term: 4, commit: 8 });
     for (const role of Object.values(roles)) expect(check(role(), sent)).toBe('stale term');
   });
 
-  it('persists a higher term, steps down and processes the request (S102)', () => {
+  // Covers S102
+  it('persists a higher term, steps down and processes the request', () => {
     const sent = request([1, 2, 2, 2, 3, 3, 3, 6], 7, 1, { term: 6, commit: 8 });
     for (const role of Object.values(roles)) {
       const receiver = role();
@@ -234,7 +236,8 @@ describe('the AppendEntries term check', () => {
     }
   });
 
-  it('makes a candidate step down and process a request with the same term (S102)', () => {
+  // Covers S102
+  it('makes a candidate step down and process a request with the same term', () => {
     const sent = request([1, 2, 2, 2, 3, 3, 3, 5], 7, 1);
     const candidate = roles['pre-vote candidate']();
     expect(check(candidate, sent)).toBe('accepted');
@@ -243,6 +246,7 @@ describe('the AppendEntries term check', () => {
 });
 
 describe('the AppendEntries consistency check', () => {
+  // Covers S104
   it.each([
     ['accepts a previous entry inside the snapshot', 2, 2, 'accepted'],
     ['accepts a previous entry inside the snapshot regardless of its term', 2, 1, 'accepted'],
@@ -253,13 +257,14 @@ describe('the AppendEntries consistency check', () => {
     ['accepts a matching term at the last index', 7, 3, 'accepted'],
     ['rejects a term mismatch at the last index', 7, 4, 'no such entry'],
     ['rejects a previous entry beyond the last index', 8, 3, 'no such entry'],
-  ])('%s (S104)', (_, prev, prevTerm, outcome) => {
+  ])('%s', (_, prev, prevTerm, outcome) => {
     const sent = { term: TERM, prev, prevTerm, terms: [], commit: 7 };
     expect(check(roles.follower(), sent)).toBe(outcome);
   });
 });
 
 describe('AppendEntries', () => {
+  // Covers S106
   it.each<[string, number, number[], number[]]>([
     ['appends new entries', 7, [5, 5], [2, 3, 3, 3, 5, 5]],
     ['does not truncate the log for duplicates', 3, [2, 3], LOG],
@@ -269,18 +274,19 @@ describe('AppendEntries', () => {
     ['keeps duplicates that precede a conflict', 4, [3, 3, 5, 5], [2, 3, 3, 5, 5]],
     ['skips compacted entries and processes the rest', 1, [2, 2, 2, 3, 3, 3, 5], [...LOG, 5]],
     ['changes nothing if all entries are compacted', 0, [1, 2], LOG],
-  ])('%s (S106)', (_, prev, terms, log) => {
+  ])('%s', (_, prev, terms, log) => {
     const receiver = roles.follower();
     const prevTerm = prev === 0 ? 0 : ([1, 2, 2, ...LOG][prev - 1] ?? 0);
     expect(check(receiver, { term: TERM, prev, prevTerm, terms, commit: 0 })).toBe('accepted');
     expect([...logOfNode(receiver).values()].slice(1)).toEqual(log);
   });
 
+  // Covers S106
   it.each([
     ['the last committed entry', 4, [4]],
     ['an entry below the commit index', 3, [3]],
     ['the snapshot’s last entry', 2, [3]],
-  ])('rejects entries that conflict with %s, and changes nothing (S106)', (_, prev, terms) => {
+  ])('rejects entries that conflict with %s, and changes nothing', (_, prev, terms) => {
     const prevTerm = [1, 2, 2, ...LOG][prev - 1] ?? 0;
     const sent = { term: TERM, prev, prevTerm, terms, commit: 9 };
     expect(check(roles.follower(), sent)).toBe('contradiction');
@@ -288,6 +294,7 @@ describe('AppendEntries', () => {
 });
 
 describe('a follower’s commit index', () => {
+  // Covers S109
   it.each([
     ['does not decrease for a lower leaderCommit', 7, 0, 4, 5],
     ['advances to a leaderCommit within the matched prefix', 7, 0, 6, 6],
@@ -295,7 +302,7 @@ describe('a follower’s commit index', () => {
     ['is capped at the last new entry', 7, 1, 20, 8],
     ['does not advance into unverified local entries', 5, 1, 20, 6],
     ['does not advance if the request verifies no entries', 0, 0, 20, 5],
-  ])('%s (S109)', (_, prev, count, commit, result) => {
+  ])('%s', (_, prev, count, commit, result) => {
     const receiver = roles.follower();
     const sent = request([1, 2, 2, ...LOG, 5, 5], prev, count, { commit });
     expect(check(receiver, sent)).toBe('accepted');
@@ -338,6 +345,7 @@ describe('exhaustive AppendEntries handling', () => {
 });
 
 describe('a storage error during AppendEntries', () => {
+  // Covers #163
   it.each([
     ['while persisting the term', 'CurrentTerm', { term: 6 }],
     [
@@ -350,7 +358,7 @@ describe('a storage error during AppendEntries', () => {
       'replace',
       { term: 6, prevLogEntry: 1, prevLogTerm: 5, entries: [logOf(2, 6)] },
     ],
-  ])('%s stops the node, and no success is reported (#163)', async (_, what, fields) => {
+  ])('%s stops the node, and no success is reported', async (_, what, fields) => {
     const store = new ExtendedHookedStore();
     const nodes = new TestCluster();
     const { time } = nodes;

@@ -23,7 +23,8 @@ import { newRaft } from '../../raft.ts';
 import { RaftState } from '../../state.ts';
 
 describe('an accepted command', () => {
-  it('ignores its enqueue timeout, and fails when leadership is lost (S55)', async () => {
+  // Covers S55
+  it('ignores its enqueue timeout, and fails when leadership is lost', async () => {
     const long = { heartbeatTimeout: 1000, electionTimeout: 1000, leaderLeaseTimeout: 1000 };
     const { nodes, time, leader, raft, others } = await startWithLeader(3, { config: long });
     nodes.isolate(...others);
@@ -41,7 +42,8 @@ describe('an accepted command', () => {
     await nodes.close();
   });
 
-  it('takes only data and extensions from the caller’s log entry (S55)', async () => {
+  // Covers S55
+  it('takes only data and extensions from the caller’s log entry', async () => {
     const fsm = new ListFSM();
     const { nodes, time, raft } = await startWithLeader(1, { fsm });
     const seen: unknown[] = [];
@@ -70,7 +72,8 @@ describe('the bytes of a command', () => {
 });
 
 describe('the applied index', () => {
-  it('covers entries dispatched to the FSM, even if they are still being applied (S66)', async () => {
+  // Covers S66
+  it('covers entries dispatched to the FSM, even if they are still being applied', async () => {
     const fsm = new ListFSM();
     const { nodes, time, leader, raft } = await startWithLeader(1, { fsm });
     const gate = new Gate();
@@ -85,7 +88,8 @@ describe('the applied index', () => {
 });
 
 describe('a barrier', () => {
-  it('waits for a hundred earlier commands, on every node (S61, test 33)', async () => {
+  // Covers S61, test 33
+  it('waits for a hundred earlier commands, on every node', async () => {
     const { nodes, time, leader, raft } = await startWithLeader(3, { config: longerTimeouts });
     for (let i = 0; i < 100; i += 1) raft.apply(utf8(`${i}`));
     const barrier = raft.barrier();
@@ -95,7 +99,8 @@ describe('a barrier', () => {
     await nodes.close();
   });
 
-  it('returns no value, and fails when the node shuts down first (S61)', async () => {
+  // Covers S61
+  it('returns no value, and fails when the node shuts down first', async () => {
     const fsm = new ListFSM();
     const { nodes, time, raft } = await startWithLeader(1, { fsm });
     expect(await time.result(raft.barrier())).toBeUndefined();
@@ -113,7 +118,8 @@ describe('a barrier', () => {
 });
 
 describe('many concurrent commands', () => {
-  it('succeed and are applied in the same order on every node (test 30)', async () => {
+  // Covers test 30
+  it('succeed and are applied in the same order on every node', async () => {
     const { nodes, time, raft } = await startWithLeader(3, { config: longerTimeouts });
     const futures = Array.from({ length: 100 }, (_, i) => raft.apply(utf8(`${i}`), 5000));
     await time.result(Promise.all(futures));
@@ -121,7 +127,8 @@ describe('many concurrent commands', () => {
     await nodes.close();
   });
 
-  it('are rejected if they time out in the queue (S55, test 31)', async () => {
+  // Covers S55, test 31
+  it('are rejected if they time out in the queue', async () => {
     const store = new HookedStore();
     const config = { commitTimeout: 1, maxCommandSize: 2 ** 27 };
     const { nodes, time, leader, raft } = await startWithLeader(1, { store, config });
@@ -144,10 +151,11 @@ describe('many concurrent commands', () => {
 });
 
 describe('AppendEntries with a higher term', () => {
+  // Covers S103, test 38
   it.each([
     ['by its header', { rpcHeader: headerOf('b') }],
     ['by the deprecated field', { leader: utf8('b:1') }],
-  ])('is accepted from a leader identified %s (S103, test 38)', async (_, sender) => {
+  ])('is accepted from a leader identified %s', async (_, sender) => {
     const nodes = new TestCluster();
     const { time } = nodes;
     const raft = await nodes.add({ config: { protocolVersion: 1, localID: 'a:1' } }).start();
@@ -165,7 +173,8 @@ describe('AppendEntries with a higher term', () => {
 });
 
 describe('a log cache in front of a store that fails', () => {
-  it('does not serve unpersisted entries, and the node recovers on restart (test 39)', async () => {
+  // Covers test 39
+  it('does not serve unpersisted entries, and the node recovers on restart', async () => {
     const nodes = new TestCluster();
     const { time } = nodes;
     for (let i = 0; i < 3; i += 1) nodes.add();
@@ -208,7 +217,8 @@ describe('a log cache in front of a store that fails', () => {
 });
 
 describe('a snapshot of a node that has applied nothing', () => {
-  it('is not taken, and not logged as a failure (S15, S144, S150, #638)', async () => {
+  // Covers S15, S144, S150, #638
+  it('is not taken, and not logged as a failure', async () => {
     const config = { snapshotThreshold: 0, snapshotInterval: 10, trailingLogs: 0 };
     const { nodes, time, leader, raft } = await startWithLeader(1, { config });
     await time.result(raft.apply(utf8('x')));

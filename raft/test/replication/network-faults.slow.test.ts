@@ -82,7 +82,8 @@ function applyMany({ raft }: TestNode, name: string, count: number, acknowledged
 }
 
 describe('five nodes', () => {
-  it('apply ten thousand commands (test 155)', async () => {
+  // Covers test 155
+  it('apply ten thousand commands', async () => {
     const nodes = await new TestCluster().start(5);
     const acknowledged: string[] = [];
     const leader = await nodes.leader();
@@ -93,7 +94,8 @@ describe('five nodes', () => {
     await nodes.close();
   });
 
-  it('elect a leader despite delayed vote requests to two nodes (test 156)', async () => {
+  // Covers test 156
+  it('elect a leader despite delayed vote requests to two nodes', async () => {
     const nodes = await new TestCluster().start(5);
     delayVotes(nodes, 'requests', nodes.nodes.slice(0, 2));
     const writes = startSteadyWriter(nodes);
@@ -101,7 +103,8 @@ describe('five nodes', () => {
     await expectWritten(nodes, writes);
   });
 
-  it('elect a leader despite delayed vote responses from three nodes (test 157)', async () => {
+  // Covers test 157
+  it('elect a leader despite delayed vote responses from three nodes', async () => {
     const nodes = await new TestCluster().start(5);
     delayVotes(nodes, 'replies', nodes.nodes.slice(0, 3));
     const writes = startSteadyWriter(nodes);
@@ -109,7 +112,8 @@ describe('five nodes', () => {
     await expectWritten(nodes, writes);
   });
 
-  it('survive partitions that isolate each leader (test 158)', async () => {
+  // Covers test 158
+  it('survive partitions that isolate each leader', async () => {
     const nodes = await new TestCluster().start(5);
     const random = seededRandom(1);
     const writes = startSteadyWriter(nodes);
@@ -130,7 +134,8 @@ describe('five nodes', () => {
     await expectWritten(nodes, writes);
   });
 
-  it('keep acknowledged writes during leadership transfers (test 163)', async () => {
+  // Covers test 163
+  it('keep acknowledged writes during leadership transfers', async () => {
     const nodes = await new TestCluster().start(5);
     const acknowledged: string[] = [];
     for (let batch = 0; batch < 4; batch += 1) {

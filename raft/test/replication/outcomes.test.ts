@@ -259,8 +259,9 @@ async function timesApplied({ nodes, time }: ClusterWithLeader): Promise<number>
 }
 
 describe('ApplyFuture.outcome', () => {
+  // Covers S166
   it.each(Object.entries(cases))(
-    'is correct for a command that %s (S166)',
+    'is correct for a command that %s',
     async (_what, [make, ...expected]) => {
       const [error, outcome] = expected;
       const { future, led: cluster } = await make();

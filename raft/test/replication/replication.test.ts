@@ -36,7 +36,8 @@ import {
 import { RaftState } from '../../state.ts';
 
 describe('a partitioned follower', () => {
-  it('catches up on 100 commands without a leader change (test 32)', async () => {
+  // Covers test 32
+  it('catches up on 100 commands without a leader change', async () => {
     const { nodes, leader, others } = await startWithLeader(3);
     const [behind, other] = firstOf(others, 2);
     nodes.isolate(behind);
@@ -50,7 +51,8 @@ describe('a partitioned follower', () => {
     await nodes.close();
   });
 
-  it('has separate failure counts for heartbeats and entries (S88)', () => {
+  // Covers S88
+  it('has separate failure counts for heartbeats and entries', () => {
     const { node } = newLeader();
     const peer = peerOf(node, 'b');
     const error = new Error('unreachable');
@@ -82,11 +84,12 @@ describe('a leader with a gap in its log', () => {
     return { node, first };
   }
 
+  // Covers S78
   it.each([
     ['before the gap', 1],
     ['at the start of the gap', 2],
     ['inside the gap', 5],
-  ])('sends the snapshot to a follower whose log ends %s (S78)', (_, lastLog) => {
+  ])('sends the snapshot to a follower whose log ends %s', (_, lastLog) => {
     const { node, first } = withGap();
     const rejection = { success: false, lastLog, noRetryBackoff: true };
     let out = appendReplied(node, first, rejection);
@@ -100,7 +103,8 @@ describe('a leader with a gap in its log', () => {
     expect(effectsOfKind(out, 'sendSnapshot')).toHaveLength(1);
   });
 
-  it('sends entries to a follower whose log already covers the gap (S78)', () => {
+  // Covers S78
+  it('sends entries to a follower whose log already covers the gap', () => {
     const { node, first } = withGap();
     const out = appendReplied(node, first, { success: false, lastLog: 9, noRetryBackoff: true });
     expect(singleEffect(out, 'sendAppend')).toMatchObject({ prevIndex: 9, prevTerm: 1, first: 10 });
@@ -108,7 +112,8 @@ describe('a leader with a gap in its log', () => {
 });
 
 describe('a pipeline that gets a rejection while another send is pending', () => {
-  it('is closed, and the follower still gets every entry (S85, #612, #611)', () => {
+  // Covers S85, #612, #611
+  it('is closed, and the follower still gets every entry', () => {
     const node = newNode();
     const { out: initialEffects } = elect(node);
     const peer = peerOf(node, 'b');
@@ -139,6 +144,7 @@ describe('an RPC response', () => {
   const last = { lastLogIndex: 9, lastLogTerm: 9 };
   const rpcHeader = headerOf('b');
 
+  // Covers S99
   it.each<[string, MainInput, object]>([
     [
       'AppendEntries',
@@ -184,7 +190,7 @@ describe('an RPC response', () => {
       },
       headerOf('a'),
     ],
-  ])('to %s identifies the responder in its header (S99)', (_, input, header) => {
+  ])('to %s identifies the responder in its header', (_, input, header) => {
     const node = newNode({ currentTerm: 5 });
     const heartbeat = new AppendEntriesRequest({ rpcHeader, term: 5 });
     step(node, { kind: 'appendEntries', request: heartbeat, requestID: 6 });
@@ -194,7 +200,8 @@ describe('an RPC response', () => {
 });
 
 describe('a follower that installs a snapshot', () => {
-  it('keeps responding to heartbeats (S100, S123)', async () => {
+  // Covers S100, S123
+  it('keeps responding to heartbeats', async () => {
     const nodes = new TestCluster();
     const { time } = nodes;
     const raft = await nodes.add({ config: longerTimeouts }).start();

@@ -34,7 +34,8 @@ async function restart(
 }
 
 describe('a follower that is restarted', () => {
-  it('rejoins without an election (test 18)', async () => {
+  // Covers test 18
+  it('rejoins without an election', async () => {
     const cluster = await startWithLeader(3, { config: longerTimeouts });
     const { nodes, time, leader, raft, others } = cluster;
     const [restarted] = firstOf(others, 1);
@@ -54,10 +55,11 @@ describe('a follower that is restarted', () => {
     await nodes.close();
   });
 
+  // Covers test 78
   it.each([
     ['with the same timeouts', 50],
     ['with longer timeouts', 1000],
-  ])('causes no leader change after five seconds of downtime, %s (test 78)', async (_, timeout) => {
+  ])('causes no leader change after five seconds of downtime, %s', async (_, timeout) => {
     const cluster = await startWithLeader(3);
     const { nodes, time, leader, raft, others } = cluster;
     const [restarted, other] = firstOf(others, 2);
@@ -71,7 +73,8 @@ describe('a follower that is restarted', () => {
     await nodes.close();
   });
 
-  it('uses reloaded timeouts instead of those it started with (test 78)', async () => {
+  // Covers test 78
+  it('uses reloaded timeouts instead of those it started with', async () => {
     const cluster = await startWithLeader(3);
     const { nodes, time, leader, raft, others } = cluster;
     const [restarted] = firstOf(others, 1);

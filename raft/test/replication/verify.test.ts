@@ -5,19 +5,22 @@ import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';
 
 describe('verifyLeader', () => {
-  it('succeeds in a healthy three-server cluster (S67, test 34)', async () => {
+  // Covers S67, test 34
+  it('succeeds in a healthy three-server cluster', async () => {
     const { nodes, time, raft } = await startWithLeader(3);
     expect(await time.error(raft.verifyLeader())).toBeNull();
     await nodes.close();
   });
 
-  it('succeeds immediately in a single-server cluster (S67, test 35)', async () => {
+  // Covers S67, test 35
+  it('succeeds immediately in a single-server cluster', async () => {
     const { nodes, time, raft } = await startWithLeader(1);
     expect(await time.error(raft.verifyLeader(), 1)).toBeNull();
     await nodes.close();
   });
 
-  it('fails if a follower has a higher term (S67, test 36)', async () => {
+  // Covers S67, test 36
+  it('fails if a follower has a higher term', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(2);
     const [follower] = firstOf(others, 1);
     expect((await raft.leaderCh().receive()).value).toBe(true);
@@ -35,14 +38,16 @@ describe('verifyLeader', () => {
     await nodes.close();
   });
 
-  it('succeeds while one of three servers is partitioned (S69, test 37)', async () => {
+  // Covers S69, test 37
+  it('succeeds while one of three servers is partitioned', async () => {
     const { nodes, time, raft, others } = await startWithLeader(3);
     nodes.isolate(firstOf(others, 1)[0]);
     expect(await time.error(raft.verifyLeader())).toBeNull();
     await nodes.close();
   });
 
-  it('waits for an unreachable quorum until leadership is lost (S69)', async () => {
+  // Covers S69
+  it('waits for an unreachable quorum until leadership is lost', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     nodes.isolate(...others);
     const start = time.scheduler.nowMs;

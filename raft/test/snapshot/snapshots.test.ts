@@ -16,7 +16,8 @@ const cluster = (count: number, config = {}, Store = HookedStore) =>
   startWithLeader(count, () => ({ config, store: new Store() }));
 
 describe('a snapshot', () => {
-  it('fails if there are no new entries (S145, test 72)', async () => {
+  // Covers S145, test 72
+  it('fails if there are no new entries', async () => {
     const { nodes, time, leader, raft } = await cluster(1);
     expect(await time.error(raft.snapshot())).toBe(ErrNothingNewToSnapshot);
     await applyMany(nodes, leader, 10);
@@ -25,37 +26,36 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
+  // Covers S14, S148, test 67, test 68
   it.each([
     ['a regular store', HookedStore],
     ['a monotonic store', MonotonicStore],
-  ])(
-    'compacts the log in %s, and is restored on startup (S14, S148, test 67, test 68)',
-    async (_, Store) => {
-      const { nodes, time, leader, raft } = await cluster(1, { trailingLogs: 10 }, Store);
-      await applyMany(nodes, leader, 100);
-      await time.result(raft.snapshot());
-      await time.pass(10);
-      const [meta] = await leader.snaps.list();
-      const index = meta?.index ?? 0;
-      expect(await leader.store.firstIndex()).toBe(index - 10 + 1);
-      await applyMany(nodes, leader, 5);
-      const { applied } = leader;
-      const range = async () => [await leader.store.firstIndex(), await leader.store.lastIndex()];
-      const before = await range();
-      await nodes.close();
-      leader.prepareRestart();
-      const again = await leader.start();
-      expect(leader.applied).toHaveLength(100);
-      expect([again.appliedIndex(), again.commitIndex()]).toEqual([index, index]);
-      expect(await range()).toEqual(before);
-      await nodes.leader();
-      await nodes.waitForConvergence(105);
-      expect(leader.applied).toEqual(applied);
-      await nodes.close();
-    },
-  );
+  ])('compacts the log in %s, and is restored on startup', async (_, Store) => {
+    const { nodes, time, leader, raft } = await cluster(1, { trailingLogs: 10 }, Store);
+    await applyMany(nodes, leader, 100);
+    await time.result(raft.snapshot());
+    await time.pass(10);
+    const [meta] = await leader.snaps.list();
+    const index = meta?.index ?? 0;
+    expect(await leader.store.firstIndex()).toBe(index - 10 + 1);
+    await applyMany(nodes, leader, 5);
+    const { applied } = leader;
+    const range = async () => [await leader.store.firstIndex(), await leader.store.lastIndex()];
+    const before = await range();
+    await nodes.close();
+    leader.prepareRestart();
+    const again = await leader.start();
+    expect(leader.applied).toHaveLength(100);
+    expect([again.appliedIndex(), again.commitIndex()]).toEqual([index, index]);
+    expect(await range()).toEqual(before);
+    await nodes.leader();
+    await nodes.waitForConvergence(105);
+    expect(leader.applied).toEqual(applied);
+    await nodes.close();
+  });
 
-  it('logs 100 percent progress once restored (S142, test 69)', async () => {
+  // Covers S142, test 69
+  it('logs 100 percent progress once restored', async () => {
     const { nodes, time, leader, raft } = await cluster(1);
     await applyMany(nodes, leader, 100);
     await time.result(raft.snapshot());
@@ -73,7 +73,8 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  it('can be taken again, unless the only new entry is a membership change (S146, S147)', async () => {
+  // Covers S146, S147
+  it('can be taken again, unless the only new entry is a membership change', async () => {
     const { nodes, time, raft, leader } = await cluster(1);
     await applyMany(nodes, leader, 3);
     await time.result(raft.snapshot());
@@ -111,7 +112,8 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  it('catches up a slightly lagging follower even if the log is fully compacted (#86)', async () => {
+  // Covers #86
+  it('catches up a slightly lagging follower even if the log is fully compacted', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3, { trailingLogs: 0 });
     const [lagging] = others;
     if (lagging === undefined) throw new Error('no follower');
@@ -135,7 +137,8 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  it('is not restored on startup with noSnapshotRestoreOnStart (S17, test 12)', async () => {
+  // Covers S17, test 12
+  it('is not restored on startup with noSnapshotRestoreOnStart', async () => {
     const { nodes, time, leader, raft } = await cluster(1, { noSnapshotRestoreOnStart: true });
     await applyMany(nodes, leader, 100);
     await time.result(raft.snapshot());
@@ -146,7 +149,8 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  it('is taken automatically after enough new entries (S144, test 71)', async () => {
+  // Covers S144, test 71
+  it('is taken automatically after enough new entries', async () => {
     const config = { snapshotInterval: 10, snapshotThreshold: 50, trailingLogs: 10 };
     const { nodes, time, leader } = await cluster(1, config);
     await applyMany(nodes, leader, 100);
@@ -155,7 +159,8 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  it('is taken automatically only once, even if it leaves an empty log (S144)', async () => {
+  // Covers S144
+  it('is taken automatically only once, even if it leaves an empty log', async () => {
     const config = { snapshotInterval: 10, snapshotThreshold: 50, trailingLogs: 0 };
     const { nodes, time, leader } = await cluster(1, config);
     const taken = () => leader.lines.filter((line) => line === 'info: starting snapshot up to');
@@ -171,7 +176,8 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  it('excludes commands applied while it is being persisted (S1, S140)', async () => {
+  // Covers S1, S140
+  it('excludes commands applied while it is being persisted', async () => {
     const { nodes, time, leader, raft } = await cluster(1);
     const gate = new Gate();
     if (leader.fsm instanceof ListFSM) leader.fsm.onPersist = gate.pass;
@@ -193,10 +199,11 @@ describe.each([
   ['all optional capabilities', ExtendedHookedStore],
   ['no optional capabilities', HookedStore],
 ])('a follower that needs compacted entries, using stores with %s', (_, Store) => {
+  // Covers test 74, test 75
   it.each([
     ['no entries', 0],
     ['100 entries', 100],
-  ])('receives the snapshot followed by %s (test 74, test 75)', async (__, behind) => {
+  ])('receives the snapshot followed by %s', async (__, behind) => {
     const { nodes, time, leader, others } = await cluster(3, { trailingLogs: 10 }, Store);
     const [lagging, ...rest] = others;
     if (lagging === undefined) throw new Error('no follower');
@@ -230,7 +237,8 @@ async function behindSnapshot() {
 }
 
 describe('snapshot installation', () => {
-  it('does not delay the follower’s shutdown (S120, S163)', async () => {
+  // Covers S120, S163
+  it('does not delay the follower’s shutdown', async () => {
     const { nodes, time, leader, away: lagging } = await behindSnapshot();
     const open = leader.snaps.open.bind(leader.snaps);
     leader.snaps.open = async (id) => {
@@ -251,7 +259,8 @@ describe('snapshot installation', () => {
     await nodes.close();
   });
 
-  it('does not trigger an election, however long it takes (S123)', async () => {
+  // Covers S123
+  it('does not trigger an election, however long it takes', async () => {
     const { nodes, time, leader, fsm } = await behindSnapshot();
     const restore = fsm.restore.bind(fsm);
     const gate = new Gate();

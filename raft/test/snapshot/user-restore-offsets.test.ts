@@ -33,8 +33,9 @@ describe('Raft.restore', () => {
     ),
   );
 
+  // Covers test 73
   it.each(cases)(
-    'restores at offset $offset, other cluster: $elsewhere, monotonic: $monotonic (test 73)',
+    'restores at offset $offset, other cluster: $elsewhere, monotonic: $monotonic',
     async ({ offset, elsewhere, monotonic }) => {
       const store = () => ({ store: monotonic ? new MonotonicStore() : new InmemStore() });
       const cluster = await new TestCluster().start(3, store);

@@ -79,7 +79,8 @@ function blockRestore({ fsm }: TestNode): Gate {
 }
 
 describe('a successful restore', () => {
-  it('preserves the membership and survives a restart (S153)', async () => {
+  // Covers S153
+  it('preserves the membership and survives a restart', async () => {
     const { cluster, time, leader, raft } = await started();
     await time.result(raft.restore(metaOf(NEW), bytesOf(NEW)));
     await cluster.waitForConvergence(2);
@@ -116,7 +117,8 @@ describe('a successful restore', () => {
     await cluster.close();
   });
 
-  it('aborts in-flight commands (S153)', async () => {
+  // Covers S153
+  it('aborts in-flight commands', async () => {
     const { cluster, time, raft, others } = await started();
     const disk = new Gate();
     for (const node of others) storeOf(node).onWrite = disk.pass;
@@ -165,7 +167,8 @@ describe('a successful restore', () => {
 });
 
 describe('a restore by a deposed leader', () => {
-  it('fails without storing a snapshot, so that nodes do not diverge (rule 10)', async () => {
+  // Covers rule 10
+  it('fails without storing a snapshot, so that nodes do not diverge', async () => {
     const { cluster, time, leader, raft, others } = await started();
     const gate = new Gate();
     const restore = raft.restore(metaOf(NEW), bytesOf(NEW, gate));
@@ -202,6 +205,7 @@ describe('a restore by a deposed leader', () => {
 });
 
 describe('a restore that fails', () => {
+  // Covers S153
   it.each<[string, Partial<SnapshotMeta>, AsyncIterable<Uint8Array>]>([
     ["failed to write snapshot, size didn't match (15 != 16)", { size: 16 }, bytesOf(NEW)],
     ["failed to write snapshot, size didn't match (7 != 3)", { size: 3 }, bytesOf(NEW)],
@@ -214,7 +218,7 @@ describe('a restore that fails', () => {
       })(),
     ],
     ['unsupported snapshot version 2', { version: 2 }, bytesOf(NEW)],
-  ])('leaves the state unchanged: %s (S153)', async (text, fields, reader) => {
+  ])('leaves the state unchanged: %s', async (text, fields, reader) => {
     const { cluster, time, leader, raft } = await started();
     const error = await time.error(raft.restore({ ...metaOf(NEW), ...fields }, reader));
     expect(error?.message).toBe(text);
@@ -224,6 +228,7 @@ describe('a restore that fails', () => {
     await cluster.close();
   });
 
+  // Covers S153
   it.each<[string, (node: TestNode) => void]>([
     [
       'failed to create snapshot: bad disk',
@@ -245,7 +250,7 @@ describe('a restore that fails', () => {
       'failed to write snapshot: the snapshot store stalled for 10000 ms',
       ({ snaps }) => hookSink(snaps, { write: () => new Promise(() => {}) }),
     ],
-  ])('reports the snapshot store error: %s (S153)', async (text, injectFault) => {
+  ])('reports the snapshot store error: %s', async (text, injectFault) => {
     const { cluster, time, leader, raft } = await started();
     injectFault(leader);
     const error = await time.error(raft.restore(metaOf(NEW), bytesOf(NEW)));
@@ -288,7 +293,8 @@ describe('a restore that fails', () => {
     await cluster.close();
   });
 
-  it('stops the node if the FSM can restore neither the backup nor its previous state (S153)', async () => {
+  // Covers S153
+  it('stops the node if the FSM can restore neither the backup nor its previous state', async () => {
     const { cluster, time, leader, raft } = await started(1);
     if (leader.fsm instanceof ListFSM) leader.fsm.restore = () => Promise.reject(new Error('no'));
     const error = await time.error(raft.restore(metaOf(NEW), bytesOf(NEW)));
@@ -299,7 +305,8 @@ describe('a restore that fails', () => {
 });
 
 describe('a restore request', () => {
-  it('is rejected by a follower without consuming the reader (S152)', async () => {
+  // Covers S152
+  it('is rejected by a follower without consuming the reader', async () => {
     const { cluster, time, others } = await started();
     const bytes = bytesOf(NEW);
     const [follower] = others;
@@ -311,7 +318,8 @@ describe('a restore request', () => {
     await cluster.close();
   });
 
-  it('never runs after it times out in the queue (S152)', async () => {
+  // Covers S152
+  it('never runs after it times out in the queue', async () => {
     const { cluster, time, leader, raft } = await started();
     const fsm = blockRestore(leader);
     const first = raft.restore(metaOf(NEW), bytesOf(NEW));
@@ -325,7 +333,8 @@ describe('a restore request', () => {
     await cluster.close();
   });
 
-  it('fails with ErrRaftShutdown during and after shutdown (S163)', async () => {
+  // Covers S163
+  it('fails with ErrRaftShutdown during and after shutdown', async () => {
     const { cluster, time, raft } = await started(1);
     const gate = new Gate();
     const inProgress = raft.restore(metaOf(NEW), bytesOf(NEW, gate));

@@ -7,7 +7,7 @@ function suspect(node: string, incarnation = 1): PacketMessage {
 }
 
 describe('BroadcastQueue', () => {
-  it('keeps only the latest message for a member that flaps 100 times (G10)', () => {
+  it('keeps only the latest message for a member that flaps 100 times', () => {
     const queue = new BroadcastQueue(1000);
     for (let i = 0; i < 100; i += 1) {
       queue.add('a', suspect('a', i));

@@ -9,7 +9,7 @@ function secondsUntilDeath(members: number, confirmations: number): number {
   return suspicionDeadlineMs(suspicion) / 1000;
 }
 
-describe('suspicion timeout (G3)', () => {
+describe('suspicion timeout', () => {
   // As hashicorp/memberlist computes it: min = 4 s x max(1, log10 n), max = 6 x min, k = 2.
   it.each([
     { members: 3, confirmations: 0, seconds: 4 },
