@@ -1,7 +1,7 @@
-import { commitClusterID } from './admit/cluster-id.ts';
 import type { Effects } from './effect.ts';
 import { commitConfiguration, saveFormerMembers } from './membership/configuration-entries.ts';
 import type { NodeState } from './node-state.ts';
+import { commitClusterID } from './validate/cluster-id.ts';
 
 /**
  * Advances the commit index and hands newly committed entries to the FSM in order (§5.3).

@@ -8,7 +8,6 @@ import type {
   RPCReply,
 } from '../ports/messages.ts';
 import type { PeerName } from '../ports/transport.ts';
-import type { FormerMember } from './admit/former-members.ts';
 import type { MainInput, Proposal } from './input.ts';
 import type {
   Candidacy,
@@ -21,6 +20,7 @@ import type {
   Vote,
 } from './state-parts.ts';
 import type { PeerTimerName, TimerName } from './timers.ts';
+import type { FormerMember } from './validate/former-members.ts';
 
 /**
  * Effects that must finish before the next one in the list starts. Only the main loop may use them.

@@ -1,6 +1,5 @@
 import { ErrLeadershipLost, ErrNotLeader } from '../errors.ts';
 import { LogType } from '../ports/log.ts';
-import { firstNoopData } from './admit/cluster-id.ts';
 import type { Effects } from './effect.ts';
 import { finishTransfer } from './election/leadership-transfer.ts';
 import type { Now } from './input.ts';
@@ -11,6 +10,7 @@ import { Commitment } from './replication/commitment.ts';
 import { dispatch } from './replication/proposal.ts';
 import { abandonRestore } from './snapshot/restore.ts';
 import { Leadership } from './state-parts.ts';
+import { firstNoopData } from './validate/cluster-id.ts';
 
 /**
  * Initializes a new leader (§5.2, §8): starts replication, appends a no-op in the new term and

@@ -6,8 +6,6 @@ import type { Random } from '../../internal/random.ts';
 import { Configuration, type ServerAddress, type ServerID, votersOf } from '../configuration.ts';
 import type { RPCHeader } from '../ports/messages.ts';
 import { RaftState, raftStateToString } from '../state.ts';
-import type { FormerMembers } from './admit/former-members.ts';
-import { RejectedPeers } from './admit/rejected-peers.ts';
 import { PeerAddresses } from './replication/peer-addresses.ts';
 import type {
   Candidacy,
@@ -19,6 +17,8 @@ import type {
   Vote,
 } from './state-parts.ts';
 import type { TermIndex } from './term-index.ts';
+import type { FormerMembers } from './validate/former-members.ts';
+import { RejectedPeers } from './validate/rejected-peers.ts';
 
 /** The config values that the core reads. */
 export interface CoreConfig {

@@ -1,8 +1,6 @@
 import { unreachable } from '../../internal/assert.ts';
 import { ErrRaftShutdown } from '../errors.ts';
 import { RaftState } from '../state.ts';
-import { admit } from './admit/admit.ts';
-import { commitClusterID } from './admit/cluster-id.ts';
 import { applyCommitted } from './apply.ts';
 import { onBootstrap } from './bootstrap.ts';
 import type { Effects } from './effect.ts';
@@ -70,6 +68,8 @@ import {
   onVerifyRestore,
 } from './snapshot/restore.ts';
 import { followNewerTerm } from './term.ts';
+import { commitClusterID } from './validate/cluster-id.ts';
+import { admit } from './validate/validate-rpc.ts';
 
 /** The handler for each main-loop input. */
 const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {

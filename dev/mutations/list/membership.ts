@@ -68,10 +68,10 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'responder-id-unchecked',
     title: 'a response is accepted from the wrong server',
-    file: 'raft/core/admit/sender-identity.ts',
+    file: 'raft/core/validate/sender-identity.ts',
     find: "(id === '' || id === expectedID) && ",
     replace: '',
     search: 'raft',
-    test: 'raft/core/admit/sender-identity.test.ts',
+    test: 'raft/core/validate/sender-identity.test.ts',
   },
 ];

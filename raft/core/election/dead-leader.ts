@@ -1,6 +1,5 @@
 import { hasVote, serverOf, votersOf } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
-import { isSameServer } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { reasonNotToCampaign, timeSinceContactMs } from '../follower.ts';
 import type { Handler } from '../handler.ts';
@@ -8,6 +7,7 @@ import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { setLeader } from '../role.ts';
 import { Candidacy, type DeadLeader } from '../state-parts.ts';
+import { isSameServer } from '../validate/sender-identity.ts';
 import { campaign, sendPreVotes, verifyVoteReply } from './election.ts';
 
 /*

@@ -7,7 +7,6 @@ import {
 } from '../../ports/messages.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
-import { verifyOutcome } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
 import type { Now, RPCOutcome, VoteResult } from '../input.ts';
@@ -18,6 +17,7 @@ import { becomeCandidate, becomeLeader } from '../role.ts';
 import type { Candidacy } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
 import { randomTimeoutMs } from '../timers.ts';
+import { verifyOutcome } from '../validate/sender-identity.ts';
 
 /** Sets a new election timeout for a candidacy. */
 export function resetElectionTimeout(

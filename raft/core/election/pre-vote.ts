@@ -1,11 +1,11 @@
 import type { LogFields } from '../../../internal/log/logger.ts';
 import { hasVote, inConfiguration } from '../../configuration.ts';
 import { type RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
-import { hasAnotherLeader, isUnknownCandidate } from '../admit/candidates.ts';
-import { senderOf } from '../admit/sender-identity.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
+import { hasAnotherLeader, isUnknownCandidate } from '../validate/candidates.ts';
+import { senderOf } from '../validate/sender-identity.ts';
 import { isUpToDate } from './request-vote.ts';
 
 const REJECTING = 'rejecting pre-vote request since';

@@ -3,13 +3,13 @@ import type { ServerAddress } from '../../configuration.ts';
 import { encodePeers } from '../../configuration-codec.ts';
 import { type RequestVoteRequest, RequestVoteResponse } from '../../ports/messages.ts';
 import type { PeerName } from '../../ports/transport.ts';
-import { senderOf } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
 import type { RequestID, Vote } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
+import { senderOf } from '../validate/sender-identity.ts';
 
 /** The last entry of a candidate. */
 export type CandidateLogEnd = Pick<RequestVoteRequest, 'lastLogIndex' | 'lastLogTerm'>;

@@ -1,11 +1,11 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { type TimeoutNowRequest, TimeoutNowResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import { isSameServer, senderOf } from '../admit/sender-identity.ts';
 import { reasonNotToCampaign } from '../follower.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
+import { isSameServer, senderOf } from '../validate/sender-identity.ts';
 import { campaign } from './election.ts';
 
 /**

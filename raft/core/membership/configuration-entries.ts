@@ -7,10 +7,10 @@ import {
   type PeerEncoder,
 } from '../../configuration-codec.ts';
 import { type Log, LogType } from '../../ports/log.ts';
-import { trackClusterID, truncateClusterID } from '../admit/cluster-id.ts';
 import type { Effects } from '../effect.ts';
 import type { Proposal } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
+import { trackClusterID, truncateClusterID } from '../validate/cluster-id.ts';
 
 /** Decodes the configuration in an entry, or returns null for other entry types. */
 export function configurationOf(

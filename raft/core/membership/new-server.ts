@@ -10,14 +10,14 @@ import {
 } from '../../configuration.ts';
 import { codeOf, hasCode } from '../../errors.ts';
 import type { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
-import { type FormerMember, isFormerMember } from '../admit/former-members.ts';
-import { isFromThisCluster, verifyOutcome } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import type { Now, PeerInput, RPCOutcome } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { replicate } from '../replication/replication.ts';
 import { type CatchUp, type Leadership, Progress, type RequestID } from '../state-parts.ts';
+import { type FormerMember, isFormerMember } from '../validate/former-members.ts';
+import { isFromThisCluster, verifyOutcome } from '../validate/sender-identity.ts';
 
 const RESET_HINT = `Run "${QUORATE} reset DIR" on that server`;
 

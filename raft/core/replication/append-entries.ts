@@ -3,8 +3,6 @@ import {
   AppendEntriesResponse,
   isHeartbeat,
 } from '../../ports/messages.ts';
-import { assertCanTruncate, isNewerThanSnapshot } from '../admit/committed-entries.ts';
-import { comparisonStart } from '../admit/log-comparison.ts';
 import { applyCommitted } from '../apply.ts';
 import type { Effects } from '../effect.ts';
 import {
@@ -18,6 +16,8 @@ import { trackEntries, truncateLog } from '../membership/configuration-entries.t
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
+import { assertCanTruncate, isNewerThanSnapshot } from '../validate/committed-entries.ts';
+import { comparisonStart } from '../validate/log-comparison.ts';
 
 /**
  * Handles AppendEntries (§5.3) in the order of figure 2: (1) reject a stale term, (2) check the

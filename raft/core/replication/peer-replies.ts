@@ -2,7 +2,6 @@ import { cappedBackoffMs } from '../../../internal/time/backoff.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
 import { formatPeer } from '../../configuration.ts';
 import type { AppendEntriesResponse, WithRPCHeader } from '../../ports/messages.ts';
-import { isFromThisCluster, verifyOutcome } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { maybeSendTimeoutNow } from '../election/leadership-transfer.ts';
 import { resign } from '../election/resign.ts';
@@ -17,6 +16,7 @@ import {
   MAX_FAILURE_SCALE,
   randomTimeoutMs,
 } from '../timers.ts';
+import { isFromThisCluster, verifyOutcome } from '../validate/sender-identity.ts';
 import { sendHeartbeat } from './heartbeat.ts';
 import { detectFollowerDataLoss } from './lost-disk.ts';
 import {

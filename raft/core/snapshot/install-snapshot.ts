@@ -4,8 +4,6 @@ import { decodeConfiguration, decodePeers } from '../../configuration-codec.ts';
 import { asError } from '../../errors.ts';
 import { type InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { SnapshotVersionMax } from '../../ports/snapshot.ts';
-import { adoptClusterID, commitClusterID } from '../admit/cluster-id.ts';
-import { isNewerThanSnapshot } from '../admit/committed-entries.ts';
 import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
@@ -13,6 +11,8 @@ import { dropLog } from '../membership/configuration-entries.ts';
 import type { NodeState } from '../node-state.ts';
 import type { NewSnapshot, RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
+import { adoptClusterID, commitClusterID } from '../validate/cluster-id.ts';
+import { isNewerThanSnapshot } from '../validate/committed-entries.ts';
 
 function replyToInstallSnapshot(
   node: NodeState,

@@ -2,11 +2,11 @@ import type { Channel } from '../../../internal/channel.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
-import { compareEntries, entriesToCompare } from '../../core/admit/log-comparison.ts';
-import { isSameServer, requestSenderError, senderOf } from '../../core/admit/sender-identity.ts';
 import { recordLeaderContact, recordRestoreFlag } from '../../core/follower.ts';
 import type { MainInput } from '../../core/input.ts';
 import type { RequestID } from '../../core/state-parts.ts';
+import { compareEntries, entriesToCompare } from '../../core/validate/log-comparison.ts';
+import { isSameServer, requestSenderError, senderOf } from '../../core/validate/sender-identity.ts';
 import {
   asError,
   ErrLogNotFound,

@@ -2,8 +2,6 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import type { Config } from '../../config.ts';
 import { inConfiguration } from '../../configuration.ts';
 import { decodePeers } from '../../configuration-codec.ts';
-import { parseProposedClusterID } from '../../core/admit/cluster-id.ts';
-import { FORMER_MEMBERS, FormerMembers } from '../../core/admit/former-members.ts';
 import { trackConfiguration } from '../../core/membership/configuration-entries.ts';
 import {
   type Configurations,
@@ -13,6 +11,8 @@ import {
 } from '../../core/node-state.ts';
 import type { ClusterID, ProposedClusterID, Vote } from '../../core/state-parts.ts';
 import type { TermIndex } from '../../core/term-index.ts';
+import { parseProposedClusterID } from '../../core/validate/cluster-id.ts';
+import { FORMER_MEMBERS, FormerMembers } from '../../core/validate/former-members.ts';
 import {
   ErrIncompatibleLogStore,
   ErrLogNotFound,
