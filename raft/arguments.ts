@@ -120,18 +120,18 @@ export const SYNC_METHODS = {
 
 /** Throws unless each component has its required methods. Checked once, at construction. */
 export function checkComponents(
-  parts: { readonly [Name in keyof typeof requiredMethods]?: unknown },
+  components: { readonly [Name in keyof typeof requiredMethods]?: unknown },
 ): void {
   for (const [name, methods] of Object.entries(requiredMethods)) {
-    if (!(name in parts)) continue;
-    const part: unknown = Reflect.get(parts, name);
-    const isOnDisk = methods === stateMachine && isDurableStorage(part);
-    checkMethods(name, part, isOnDisk ? DURABLE_METHODS : methods);
-    if (methods === stateMachine) checkOptionalMethods(name, part);
-    if (name === 'machine') assertNoSnapshotBuilder(name, part);
+    if (!(name in components)) continue;
+    const component: unknown = Reflect.get(components, name);
+    const isOnDisk = methods === stateMachine && isDurableStorage(component);
+    checkMethods(name, component, isOnDisk ? DURABLE_METHODS : methods);
+    if (methods === stateMachine) checkOptionalMethods(name, component);
+    if (name === 'machine') assertNoSnapshotBuilder(name, component);
   }
   for (const [name, methods] of Object.entries(SYNC_METHODS)) {
-    checkSyncMethods(name, Reflect.get(parts, name), methods);
+    checkSyncMethods(name, Reflect.get(components, name), methods);
   }
 }
 

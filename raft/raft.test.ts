@@ -199,7 +199,7 @@ describe('applying', () => {
     const gate = new Gate();
     store.onWrite = gate.pass;
     const large = new Uint8Array(65 * 1024 * 1024);
-    const admitted = raft.apply(large);
+    const accepted = raft.apply(large);
     await time.pass(5);
     const patient = raft.apply(utf8('patient'), 5000);
     const hasty = raft.apply(utf8('hasty'), 100);
@@ -208,7 +208,7 @@ describe('applying', () => {
     expect(time.scheduler.nowMs - before).toBeLessThan(150);
     expect(hasty.outcome()).toBe('not-applied');
     gate.open();
-    await time.result(Promise.all([admitted, patient]));
+    await time.result(Promise.all([accepted, patient]));
     expect(leader.applied.slice(1)).toEqual(['patient']);
     await nodes.close();
   });

@@ -352,6 +352,6 @@ export async function newRaft(
   checkFakeTimers(conf);
   const fsm = runnableFSM(userFSM);
   setSliceClock(fsm, clockOf(conf));
-  const parts = { config: { ...conf }, fsm, logs, stable, snaps, trans, newMetricSink };
-  return Raft.start({ ...parts, limits: NODE_LIMITS });
+  const dependencies = { config: { ...conf }, fsm, logs, stable, snaps, trans, newMetricSink };
+  return Raft.start({ ...dependencies, limits: NODE_LIMITS });
 }

@@ -110,7 +110,7 @@ export class NodeState {
   leaderID: ServerID = '';
   /** The first known leader of a term; retained after contact with it is lost. */
   termLeader: { readonly term: number; readonly id: ServerID } = { term: 0, id: '' };
-  /** The leader whose log was compared with this server's: see `admit/log-comparison.ts`. */
+  /** The leader whose log was compared with this server's: see `validate/log-comparison.ts`. */
   comparedLeader: ServerID = '';
   commitIndex: number;
   /**

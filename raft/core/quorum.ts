@@ -24,7 +24,7 @@ export function reachedByQuorum(reached: readonly number[]): number {
   return highest;
 }
 
-/** Counts the votes in one election round, at most once per server. */
+/** Counts the votes in one election attempt, at most once per server. */
 export class Tally {
   readonly needed: number;
   granted = 0;

@@ -222,7 +222,7 @@ export class Progress {
   lastContactMs: number;
   /** True if the follower's last AppendEntries or heartbeat reply carried this cluster's ID. */
   hasClusterID = false;
-  /** The newest verify round that this follower has confirmed. */
+  /** The newest round that this follower has confirmed. */
   confirmedRound = 0;
   /**
    * Set while the server is not a member yet: the leader first checks its identity, then sends the
@@ -274,10 +274,10 @@ export interface CatchUp {
    * reach.
    */
   readonly acknowledged: number | null;
-  /** A round ends when the server has all entries that were committed at its start. */
-  round: number;
-  roundStartedMs: number;
-  roundEnd: number;
+  /** A pass ends when the server has all entries that were committed at its start. */
+  pass: number;
+  passStartedMs: number;
+  passEnd: number;
   /** Consecutive election timeouts without a reply. */
   silentTimeouts: number;
   lastContactMs: number;

@@ -69,7 +69,7 @@ import {
 } from './snapshot/restore.ts';
 import { followNewerTerm } from './term.ts';
 import { commitClusterID } from './validate/cluster-id.ts';
-import { admit } from './validate/validate-rpc.ts';
+import { validateRPC } from './validate/validate-rpc.ts';
 
 /** The handler for each main-loop input. */
 const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
@@ -127,8 +127,8 @@ const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
  */
 export function stepMain(node: NodeState, input: MainInput, now: Now, out: Effects): void {
   if (node.role === RaftState.Shutdown) return rejectAfterShutdown(input, out);
-  const isAdmitted = !('request' in input) || admit(node, input, now, out);
-  if (isAdmitted) dispatchMainInput(input.kind, node, input, now, out);
+  const isValid = !('request' in input) || validateRPC(node, input, now, out);
+  if (isValid) dispatchMainInput(input.kind, node, input, now, out);
   checkInvariants(node);
 }
 

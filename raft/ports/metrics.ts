@@ -105,7 +105,7 @@ const specs = {
   'raft.verify_leader': counter('{call}', 'calls to verifyLeader()'),
   'raft.restore': counter('{call}', 'calls to restore()'),
   'raft.state.follower': counter('{time}', 'transitions to follower, including at startup'),
-  'raft.state.candidate': counter('{time}', 'election rounds started'),
+  'raft.state.candidate': counter('{time}', 'election attempts started'),
   'raft.state.leader': counter('{time}', 'transitions to leader'),
   'raft.transition.heartbeat_timeout': counter(
     '{time}',

@@ -314,8 +314,8 @@ describe('fail-stop behaviour', () => {
     const nodes = new TestCluster();
     const { config, fsm, store, snaps, transport } = nodes.add();
     const stores = { logs: store, stable: store, snaps };
-    const parts = { config, fsm, ...stores, trans: transport, limits: NODE_LIMITS };
-    const runner = await NodeRunner.start(parts, () => null);
+    const dependencies = { config, fsm, ...stores, trans: transport, limits: NODE_LIMITS };
+    const runner = await NodeRunner.start(dependencies, () => null);
     await nodes.time.pass(1);
     runner.node.lastApplied = 1000;
     runner.post({ kind: 'timer', timer: 'heartbeat' });

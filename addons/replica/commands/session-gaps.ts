@@ -25,7 +25,7 @@ export class SessionGaps {
   }
 
   /** Returns false for an entry that follows a gap. The rejected entry itself closes its gap. */
-  admit(data: Uint8Array): boolean {
+  accept(data: Uint8Array): boolean {
     if (this.#gaps.size === 0) return true;
     // An earlier copy may have been applied after all, and then nothing is resent.
     for (const [server, gap] of this.#gaps) {

@@ -106,7 +106,7 @@ export class LeaderDuties {
 
   /** Submits an entry to Raft. Returns `null` if the leader is too busy to accept it. */
   #append(entry: Uint8Array): ApplyFuture | null {
-    if (!this.#gaps.admit(entry)) return null;
+    if (!this.#gaps.accept(entry)) return null;
     if (!this.#raft.access.isBacklogged()) return this.#raft.apply(entry);
     this.#gaps.record(entry);
     return null;

@@ -34,8 +34,8 @@ export function resetElectionTimeout(
 }
 
 /**
- * Becomes a candidate and starts a round. Asks for pre-votes first, unless they are disabled or
- * already won, or the leader has asked this server to take over.
+ * Becomes a candidate and starts an election attempt. Asks for pre-votes first, unless they are
+ * disabled or already won, or the leader has asked this server to take over.
  */
 export function campaign(
   node: NodeState,

@@ -188,16 +188,16 @@ describe('a new voter', () => {
     expect(runMainLoop(node, out).list.at(-1)).toEqual(refusal);
   });
 
-  it('is rejected after ten rounds if it cannot keep up with writes', () => {
+  it('is rejected after ten passes if it cannot keep up with writes', () => {
     const node = establishedLeader();
     const probe = add(node, 'd');
     let out = runMainLoop(node, ackEntries(node, respondToProbe(node, probe), 2000), 2000);
-    for (let round = 2; round <= 10; round += 1) {
+    for (let pass = 2; pass <= 10; pass += 1) {
       expect(out.list).toEqual([]);
-      const ms = round * 2000;
+      const ms = pass * 2000;
       out = runMainLoop(node, heartbeatReplied(node, probe, {}, ms), ms);
     }
-    expect(out.list.at(-1)).toEqual(failure(/within 10 rounds, the last one took 2s/));
+    expect(out.list.at(-1)).toEqual(failure(/within 10 passes, the last one took 2s/));
   });
 
   it('must reply again if its last contact is older than the lease timeout', () => {

@@ -21,8 +21,8 @@ import { isFromThisCluster, verifyOutcome } from '../validate/sender-identity.ts
 
 const RESET_HINT = `Run "${QUORATE} reset DIR" on that server`;
 
-/** Rounds in which a new server must catch up. */
-const MAX_ROUNDS = 10;
+/** The number of passes in which a new server must catch up. The thesis calls them rounds. */
+const MAX_PASSES = 10;
 /** The limit on both consecutive election timeouts without a reply and failed log requests. */
 const MAX_FAILURES = 10;
 
@@ -71,9 +71,9 @@ export function startCatchUp(
     requestID,
     peer,
     acknowledged: isVoter ? (known?.matchIndex ?? 0) : null,
-    round: 1,
-    roundStartedMs: now.ms,
-    roundEnd: isVoter ? 0 : node.commitIndex,
+    pass: 1,
+    passStartedMs: now.ms,
+    passEnd: isVoter ? 0 : node.commitIndex,
     silentTimeouts: 0,
     lastContactMs: peer.lastContactMs,
     lastError: null,
@@ -261,7 +261,7 @@ export function advanceCatchUp(
     peer.nextIndex = Math.min(held, node.commitIndex) + 1;
     peer.sendIndex = peer.nextIndex;
     replicate(node, peer, out);
-  } else if (peer.matchIndex >= catchUp.roundEnd) postCatchUp(catchUp, out);
+  } else if (peer.matchIndex >= catchUp.passEnd) postCatchUp(catchUp, out);
 }
 
 /** Returns the remedy to suggest for an unresponsive server. */
@@ -295,24 +295,24 @@ export function onCatchUpTimer(node: NodeState, peer: Progress, out: Effects): v
 }
 
 /**
- * Returns true if the server can be promoted: it replied recently and completed the last round
- * within an election timeout. Otherwise starts another round, up to {@link MAX_ROUNDS}.
+ * Returns true if the server can be promoted: it replied recently and completed the last pass
+ * within an election timeout. Otherwise starts another pass, up to {@link MAX_PASSES}.
  */
 export function hasCaughtUp(node: NodeState, catchUp: CatchUp, now: Now): boolean {
   const { peer } = catchUp;
   const { electionTimeoutMs, leaderLeaseTimeoutMs } = node.config;
   if (isNonvoter(catchUp)) return catchUp.failure === null;
-  if (catchUp.failure !== null || peer.matchIndex < catchUp.roundEnd) return false;
+  if (catchUp.failure !== null || peer.matchIndex < catchUp.passEnd) return false;
   // From now on the leader needs its replies to keep the lease.
   if (now.ms - peer.lastContactMs > leaderLeaseTimeoutMs) return false;
-  const tookMs = now.ms - catchUp.roundStartedMs;
-  if (catchUp.acknowledged === null) catchUp.roundEnd = node.commitIndex;
-  catchUp.roundStartedMs = now.ms;
+  const tookMs = now.ms - catchUp.passStartedMs;
+  if (catchUp.acknowledged === null) catchUp.passEnd = node.commitIndex;
+  catchUp.passStartedMs = now.ms;
   if (tookMs < electionTimeoutMs) return true;
-  catchUp.round += 1;
-  if (catchUp.round <= MAX_ROUNDS) return false;
+  catchUp.pass += 1;
+  if (catchUp.pass <= MAX_PASSES) return false;
   const text =
-    `it did not catch up within ${MAX_ROUNDS} rounds, the last one took ` +
+    `it did not catch up within ${MAX_PASSES} passes, the last one took ` +
     `${formatDuration(tookMs)}: it cannot keep up with the write rate`;
   catchUp.failure = serverNotReadyError(catchUp, text);
   return false;

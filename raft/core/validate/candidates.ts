@@ -70,7 +70,7 @@ function isEligible(
  * server could raise the term on only some voters, and a member that missed those terms would
  * campaign in stale terms forever. Go always ignores an unknown candidate's term.
  */
-export function admitCandidate(
+export function validateCandidate(
   node: NodeState,
   request: RequestVoteRequest,
   now: Now,

@@ -5,7 +5,7 @@ import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { replyToAppendEntries } from '../replication/append-entries.ts';
 import type { RequestID } from '../state-parts.ts';
-import { admitCandidate } from './candidates.ts';
+import { validateCandidate } from './candidates.ts';
 import { historyConflictError } from './committed-entries.ts';
 import { requestSenderError } from './sender-identity.ts';
 import { secondLeaderError } from './term-leader.ts';
@@ -16,7 +16,7 @@ import { malformedEntriesError, malformedSnapshotError } from './well-formed.ts'
  * member. Returns true if the request should reach its handler; otherwise a reply or error has
  * already been queued.
  */
-export function admit(
+export function validateRPC(
   node: NodeState,
   { request, requestID }: { readonly request: RPCRequest; readonly requestID: RequestID },
   now: Now,
@@ -36,7 +36,7 @@ export function admit(
   if (request.kind !== 'RequestVoteRequest') return true;
   // Observers also see the vote requests that are rejected here.
   out.push({ kind: 'observe', data: { kind: 'RequestVoteRequest', request } });
-  if (admitCandidate(node, request, now, out)) return true;
+  if (validateCandidate(node, request, now, out)) return true;
   replyToRequestVote(node, requestID, false, out);
   return false;
 }

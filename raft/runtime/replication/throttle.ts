@@ -95,7 +95,7 @@ export class Throttle {
 
   /**
    * True if clients are writing and this follower is not needed for a quorum. A joining server is
-   * never throttled, because it has only ten rounds to catch up.
+   * never throttled, because it has only ten passes to catch up.
    */
   #canThrottle(): boolean {
     const { commitIndex } = this.#context.node;

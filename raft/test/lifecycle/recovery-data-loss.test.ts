@@ -41,8 +41,8 @@ async function survivor(fault: Fault, lastIndex = 4) {
     recoverCluster(config, fsm, store, store, snaps, trans, voters('a'), options);
   const start = async () => {
     const fsm = new ListFSM();
-    const parts = { config, fsm, logs: store, stable: store, snaps, trans, logger: log };
-    const state = await readRecoveredState({ ...parts, self: selfOf(config, trans) });
+    const dependencies = { config, fsm, logs: store, stable: store, snaps, trans, logger: log };
+    const state = await readRecoveredState({ ...dependencies, self: selfOf(config, trans) });
     return { ...state, applied: fsm.applied };
   };
   const members = () => getConfiguration(config, node.fsm, store, store, snaps, trans);

@@ -79,7 +79,7 @@ it('counts every state transition and its cause', async () => {
   expect(meter.values('raft.state.follower')).toEqual([1, 1]);
 });
 
-it('counts every election round, but the heartbeat timeout only once', async () => {
+it('counts every election attempt, but the heartbeat timeout only once', async () => {
   const { time, leader, others } = await cluster(3);
   const [partitioned] = others;
   if (partitioned === undefined) throw new Error('expected a follower');

@@ -16,7 +16,7 @@ interface Appended {
 
 /**
  * A leader promotes a server only if it replied within the lease timeout and has acknowledged
- * everything committed up to one election timeout ago, the limit for the final catch-up round.
+ * everything committed up to one election timeout ago, the limit for the final catch-up pass.
  * Times are relative to when the change was appended, because a slow disk may write it much later.
  * A caller can waive this check with `{ unchecked: true }`.
  */
