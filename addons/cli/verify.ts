@@ -129,7 +129,8 @@ function remedyOfSnapshot(bad: BadSnapshot, log: StoredLog | null, { good }: Sto
 
 /**
  * Returns the highest index at which startup tolerates a corrupt entry. The entry at the snapshot's
- * index is needed if nothing else shows that later entries continue the snapshot (rule 8).
+ * index is needed if nothing else shows that later entries continue the snapshot
+ * (invariant 8: install snapshots atomically).
  */
 function lastUnneededIndex(log: StoredLog | null, { good: [snapshot] }: StoredSnapshots): number {
   if (snapshot === undefined) return 0;

@@ -3,7 +3,7 @@ import type * as searches from './run-seed.ts';
 /** A deliberate bug, introduced by a single source edit. */
 export interface Mutant {
   readonly name: string;
-  /** What goes wrong. "(rule 4)" refers to `docs/maintainers/safety-invariants.md`. */
+  /** What goes wrong. */
   readonly title: string;
   /** The file to mutate, relative to the repository root. */
   readonly file: string;

@@ -210,7 +210,7 @@ async function makeDirectory(path: string): Promise<void> {
     mkdir(path, { recursive: true, mode: DIRECTORY_MODE }),
   );
   // Sync even if the directory exists: a crashed process may have created it without syncing, and a
-  // power loss would then discard it (rule 5).
+  // power loss would then discard it (invariant 5: sync the stores at startup).
   const last = dirname(resolve(topmostMade ?? path));
   for (let parent = dirname(resolve(path)); ; parent = dirname(parent)) {
     await syncDirectory(parent);

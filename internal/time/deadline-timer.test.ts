@@ -66,7 +66,7 @@ describe('DeadlineTimer', () => {
   });
 });
 
-// Covers rule 13
+// Covers invariant 13: allow for process pauses
 describe('DeadlineTimer after a process stall', () => {
   // Covers S54
   it('lets a pending message postpone an overdue timer', async () => {

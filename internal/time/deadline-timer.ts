@@ -6,7 +6,7 @@ const TOLERANCE_MS = 0.5;
 /**
  * A timer optimized for frequent postponement: the underlying timer keeps running and is re-armed
  * if it fires before the deadline. Pending messages are handled before expiry, so that a local
- * stall is not mistaken for an unresponsive peer (rule 13).
+ * stall is not mistaken for an unresponsive peer (invariant 13: allow for process pauses).
  */
 export class DeadlineTimer {
   readonly #clock: Clock;

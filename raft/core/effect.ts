@@ -208,7 +208,7 @@ export function isBlockingEffect(effect: Effect): effect is BlockingEffect {
 /**
  * Merges `entries` into the pending append so that they share one write, or returns false if none
  * is pending. Only adjacent appends may be merged, or a reply could acknowledge an entry that a
- * later request deletes (rule 16).
+ * later request deletes (invariant 16: coalesce only consecutive appends).
  */
 export function combineAppends(waiting: Log[] | null, entries: readonly Log[]): boolean {
   if (waiting === null) return false;
@@ -218,7 +218,8 @@ export function combineAppends(waiting: Log[] | null, entries: readonly Log[]): 
 
 /**
  * The effects of one or more steps, in execution order: state is persisted before it becomes
- * externally visible. Timers are kept separately because they must not wait for disk I/O (rule 13).
+ * externally visible (invariant 7: expose only durable state). Timers are kept separately because
+ * they must not wait for disk I/O.
  */
 export class Effects {
   readonly list: Effect[] = [];

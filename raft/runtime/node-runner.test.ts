@@ -92,7 +92,7 @@ describe('shutdown', () => {
     }
   });
 
-  // Covers rule 7
+  // Covers invariant 7: expose only durable state
   it('never reports a term that was not persisted', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, leader, raft } = await cluster(1, { store });
@@ -217,7 +217,7 @@ describe('shutdown', () => {
   });
 });
 
-// Covers rule 1
+// Covers invariant 1: stop at the first failed write
 describe('fail-stop behaviour', () => {
   // Covers S57, #163, #503, #683
   it.each([

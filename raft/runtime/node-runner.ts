@@ -216,8 +216,8 @@ export class NodeRunner implements NodeContext {
 
   /**
    * Stops the node at its first failure, because later writes and responses could not be trusted
-   * (rule 1). All requests fail, the state becomes Shutdown and `fatal` holds the error. The
-   * process keeps running.
+   * (invariant 1: stop at the first failed write). All requests fail, the state becomes Shutdown
+   * and `fatal` holds the error. The process keeps running.
    */
   readonly fail = (error: Error): void => {
     if (this.#isStopped) return;
@@ -234,7 +234,7 @@ export class NodeRunner implements NodeContext {
   /**
    * Stops all loops and closes the transport; the stores stay open. Rejects if a store write is
    * still in progress at the timeout. The store must not be reopened until that write finishes, or
-   * it could overwrite newer data (rule 19).
+   * it could overwrite newer data (invariant 19: wait for the last write at shutdown).
    */
   shutdown(): Promise<void> {
     if (this.#stopping !== null) return this.#stopping;
@@ -404,7 +404,7 @@ export class NodeRunner implements NodeContext {
     this.#runGuarded(() => this.#stepShutdown());
     this.#leadershipNotifier.close();
     // Keep the published term and indexes: the core may hold state that will never be persisted
-    // (rule 7).
+    // (invariant 7: expose only durable state).
     const { leaderAddress, leaderID } = this.node;
     this.#publish({ ...this.#published, role: RaftState.Shutdown, leaderAddress, leaderID });
     this.#runGuarded(() => trans.setHeartbeatHandler(null));

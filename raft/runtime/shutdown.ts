@@ -8,7 +8,8 @@ const busy = new WeakMap<object, string>();
 
 /**
  * Prevents other nodes from using `parts` until `end` settles. The stopped node's unfinished write
- * may still reach the disk and overwrite what the next node has read or written (rule 19).
+ * may still reach the disk and overwrite what the next node has read or written (invariant 19: wait
+ * for the last write at shutdown).
  */
 export function markInUseUntil(
   end: Promise<unknown>,

@@ -185,7 +185,8 @@ export class SegmentLog {
     this.#count = Math.max(count, ...list.map(([name]) => segmentNumber(name)));
     // Rewrite the manifest for two reasons. It seals the last segment, so that appends by a
     // previous owner are ignored (see DirectoryLock). It also makes the manifest durable before
-    // unlisted files are deleted below: a killed process may not have synced it (rule 5).
+    // unlisted files are deleted below: a killed process may not have synced it (invariant 5: sync
+    // the stores at startup).
     if (stored !== null) await this.#commitManifest(ranges, null);
     this.#ranges = ranges;
     // Unlisted segments were being created or deleted when the previous process exited.

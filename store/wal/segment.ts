@@ -136,8 +136,8 @@ export class Segment {
 
   /**
    * Scans the segment that a previous process left open; `last` is 0 if it has no entries. Rewrites
-   * the last frame, because a killed process may not have synced it (rule 5). Throws
-   * `ERR_STORE_CORRUPT` if acknowledged entries are corrupt.
+   * the last frame, because a killed process may not have synced it (invariant 5: sync the stores
+   * at startup). Throws `ERR_STORE_CORRUPT` if acknowledged entries are corrupt.
    */
   async recover(): Promise<Omit<SegmentContents, 'frames' | 'end'>> {
     const file = await this.#files.edit(this.path);

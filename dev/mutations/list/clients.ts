@@ -4,7 +4,8 @@ import type { Mutant } from '../mutant.ts';
 export const clientMutants: readonly Mutant[] = [
   {
     name: 'read-before-own-commit',
-    title: 'a new leader serves reads before it has committed an entry (rule 11)',
+    // Breaks invariant 11: confirm leadership and wait before a read
+    title: 'a new leader serves reads before it has committed an entry',
     file: 'raft/core/read/verify-leader.ts',
     find: 'if (!mayRead(node, leadership)) leadership.reads.defer',
     replace: 'if (false) leadership.reads.defer',
@@ -13,7 +14,8 @@ export const clientMutants: readonly Mutant[] = [
   },
   {
     name: 'read-before-applied',
-    title: 'a read waits until its index is queued, not until it is applied (rule 11)',
+    // Breaks invariant 11: confirm leadership and wait before a read
+    title: 'a read waits until its index is queued, not until it is applied',
     file: 'raft/runtime/fsm/fsm-loop.ts',
     find: 'index <= this.#finished &&',
     replace: 'index <= this.#enqueued &&',
@@ -31,7 +33,8 @@ export const clientMutants: readonly Mutant[] = [
   },
   {
     name: 'lost-entries-stay-in-flight',
-    title: 'entries from an earlier term count against the in-flight limit forever (rule 14)',
+    // Breaks invariant 14: bound queues and long tasks
+    title: 'entries from an earlier term count against the in-flight limit forever',
     file: 'raft/runtime/shared/pending-replies.ts',
     find: 'this.#bytes -= this.#sizes.pop() ?? 0',
     replace: 'this.#sizes.pop()',

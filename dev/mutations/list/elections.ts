@@ -13,7 +13,8 @@ export const electionMutants: readonly Mutant[] = [
   },
   {
     name: 'vote-before-all-keys',
-    title: 'a vote is granted before it is fully persisted (rule 9)',
+    // Breaks invariant 9: write the term and vote together
+    title: 'a vote is granted before it is fully persisted',
     file: 'raft/runtime/log/store-writer.ts',
     find: 'await stable.setUint64(KEY_LAST_VOTE_TERM,',
     replace: 'void stable.setUint64(KEY_LAST_VOTE_TERM,',
@@ -49,7 +50,8 @@ export const electionMutants: readonly Mutant[] = [
   },
   {
     name: 'lease-from-response-time',
-    title: 'a response renews the lease regardless of when the request was sent (rule 13)',
+    // Breaks invariant 13: allow for process pauses
+    title: 'a response renews the lease regardless of when the request was sent',
     file: 'raft/core/replication/peer-replies.ts',
     find: 'Math.min(receivedAtMs, sentAtMs + config.leaderLeaseTimeoutMs)',
     replace: 'receivedAtMs',

@@ -22,7 +22,8 @@ export const membershipMutants: readonly Mutant[] = [
   },
   {
     name: 'any-leader-commits-alone',
-    title: 'a leader commits an unchecked change alone despite other voters (rule 39)',
+    // Breaks invariant 39: only a sole voter commits a change alone
+    title: 'a leader commits an unchecked change alone despite other voters',
     file: 'raft/core/membership/membership.ts',
     find: 'change.unchecked === true && !hasOtherVoter(node)',
     replace: 'change.unchecked === true',

@@ -22,7 +22,8 @@ export const replicationMutants: readonly Mutant[] = [
   },
   {
     name: 'unknown-term-is-a-conflict',
-    title: 'an entry covered by a snapshot is treated as a conflict (rule 18)',
+    // Breaks invariant 18: a compacted entry is not a conflict
+    title: 'an entry covered by a snapshot is treated as a conflict',
     file: 'raft/core/replication/append-entries.ts',
     find: 'entry.term || covered',
     replace: 'entry.term',
@@ -40,7 +41,8 @@ export const replicationMutants: readonly Mutant[] = [
   },
   {
     name: 'acknowledged-before-written',
-    title: 'entries are acknowledged while they are being written (rule 4)',
+    // Breaks invariant 4: acknowledge only durable entries
+    title: 'entries are acknowledged while they are being written',
     file: 'raft/runtime/log/store-writer.ts',
     find: 'this.#context.dependencies.logs.storeLogs(all)',
     replace: 'void this.#context.dependencies.logs.storeLogs(all)',
@@ -49,7 +51,8 @@ export const replicationMutants: readonly Mutant[] = [
   },
   {
     name: 'main-loop-does-not-wait',
-    title: 'the main loop handles an input before the previous write completes (rule 2)',
+    // Breaks invariant 2: commit and apply only in the main loop
+    title: 'the main loop handles an input before the previous write completes',
     file: 'raft/runtime/main-loop/main-loop.ts',
     find: 'if (pending !== undefined) {',
     replace: 'pending?.catch((error) => this.#fail(error));\nif (false) {',
@@ -58,7 +61,8 @@ export const replicationMutants: readonly Mutant[] = [
   },
   {
     name: 'sends-after-deposed',
-    title: 'entries that were read as a leader are sent as a follower (rule 6)',
+    // Breaks invariant 6: recheck leadership after reading entries
+    title: 'entries that were read as a leader are sent as a follower',
     file: 'raft/runtime/replication/peer-sender.ts',
     find: 'if (!isCurrent(this.#context, effect)) return;\n    const { peer, prevIndex',
     replace: 'const { peer, prevIndex',
@@ -67,7 +71,8 @@ export const replicationMutants: readonly Mutant[] = [
   },
   {
     name: 'heartbeat-in-unwritten-term',
-    title: 'a heartbeat is answered in a term that is still being written (rule 7)',
+    // Breaks invariant 7: expose only durable state
+    title: 'a heartbeat is answered in a term that is still being written',
     file: 'raft/runtime/main-loop/inbound.ts',
     find: 'if (this.#writer.durableTerm !== term) return null;',
     replace: '',
@@ -76,7 +81,8 @@ export const replicationMutants: readonly Mutant[] = [
   },
   {
     name: 'entries-before-their-term',
-    title: 'entries from a newer term are written before that term is persisted (rule 16)',
+    // Breaks invariant 16: coalesce only consecutive appends
+    title: 'entries from a newer term are written before that term is persisted',
     file: 'raft/core/effect.ts',
     find: "isBlockingEffect(effect) && effect.kind !== 'awaitDurable'",
     replace: "['append', 'replaceTail', 'dropLog'].includes(effect.kind)",

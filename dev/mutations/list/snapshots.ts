@@ -4,7 +4,8 @@ import type { Mutant } from '../mutant.ts';
 export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'conflicting-log-kept',
-    title: 'a log that conflicts with an installed snapshot is retained (rule 8)',
+    // Breaks invariant 8: install snapshots atomically
+    title: 'a log that conflicts with an installed snapshot is retained',
     file: 'raft/core/snapshot/install-snapshot.ts',
     find: 'keepsSuffix = node.terms.termAt(index) === term',
     replace: 'keepsSuffix = node.terms.lastIndex >= index',
@@ -13,7 +14,8 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: 'restore-without-quorum',
-    title: 'a leader restores a backup without asking a majority first (rule 10)',
+    // Breaks invariant 10: never overwrite committed entries
+    title: 'a leader restores a backup without asking a majority first',
     file: 'raft/runtime/snapshot/user-restore.ts',
     find: 'await this.#verifyLeader(requestID);',
     replace: '',
@@ -22,7 +24,8 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: 'restore-stored-unconfirmed',
-    title: 'a deposed leader stores the backup that its FSM has restored (rule 10)',
+    // Breaks invariant 10: never overwrite committed entries
+    title: 'a deposed leader stores the backup that its FSM has restored',
     file: 'raft/runtime/snapshot/replace-state.ts',
     find: 'await confirm?.();',
     replace: '',
@@ -76,7 +79,8 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: 'compaction-beyond-snapshot',
-    title: 'entries are deleted that no snapshot covers (rule 12)',
+    // Breaks invariant 12: compact the log in small batches
+    title: 'entries are deleted that no snapshot covers',
     file: 'raft/core/snapshot/compaction.ts',
     find: 'Math.min(index, lastDurable -',
     replace: 'Math.min(lastDurable -',
@@ -85,7 +89,8 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: 'write-reaches-open-snapshot',
-    title: 'overwriting a value twice corrupts an open snapshot (rule 15)',
+    // Breaks invariant 15: snapshot exactly the state at one index
+    title: 'overwriting a value twice corrupts an open snapshot',
     file: 'snapshot/cow-map.ts',
     find: 'if (!shard.has(cell)) shard.set(',
     replace: 'shard.set(',
@@ -94,7 +99,8 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: 'snapshot-name-not-synced',
-    title: 'the log is compacted before the name of the snapshot is durable (rule 17)',
+    // Breaks invariant 17: sync a snapshot before compacting the log
+    title: 'the log is compacted before the name of the snapshot is durable',
     file: 'snapshot/file/file-snapshot-sink.ts',
     find: 'fileSystem.syncDirectory(parentDirectory),',
     replace: 'Promise.resolve(),',
@@ -103,7 +109,8 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: 'late-snapshot-replaces-newer',
-    title: 'a slow local snapshot replaces a newer one that was installed (rule 20)',
+    // Breaks invariant 20: keep the newer snapshot
+    title: 'a slow local snapshot replaces a newer one that was installed',
     file: 'raft/core/snapshot/compaction.ts',
     find: 'index < node.snapshotIndex || ',
     replace: '',

@@ -4,7 +4,8 @@ import type { Mutant } from '../mutant.ts';
 export const storeMutants: readonly Mutant[] = [
   {
     name: 'failed-write-ignored',
-    title: 'a server continues after a failed write (rule 1)',
+    // Breaks invariant 1: stop at the first failed write
+    title: 'a server continues after a failed write',
     file: 'raft/runtime/log/store-writer.ts',
     find: 'this.close(error);\n    job?.done.reject(error);',
     replace: 'return job?.done.resolve();',
@@ -13,7 +14,8 @@ export const storeMutants: readonly Mutant[] = [
   },
   {
     name: 'append-before-truncation',
-    title: 'new entries are written before the old tail is truncated (rule 3)',
+    // Breaks invariant 3: replace conflicting entries in one operation
+    title: 'new entries are written before the old tail is truncated',
     file: 'raft/runtime/log/store-writer.ts',
     find: 'await this.#deleteTail(from);\n        await logs.storeLogs(entries);',
     replace: 'await logs.storeLogs(entries);\nawait this.#deleteTail(from);',
@@ -22,7 +24,8 @@ export const storeMutants: readonly Mutant[] = [
   },
   {
     name: 'start-without-sync',
-    title: 'a server relies on unsynced data after a crash (rule 5)',
+    // Breaks invariant 5: sync the stores at startup
+    title: 'a server relies on unsynced data after a crash',
     file: 'raft/runtime/startup/startup.ts',
     find: 'await syncStores(sources, currentTerm, lastLog);',
     replace: '',
@@ -31,7 +34,8 @@ export const storeMutants: readonly Mutant[] = [
   },
   {
     name: 'shutdown-does-not-wait',
-    title: 'shutdown completes while a write is in flight (rule 19)',
+    // Breaks invariant 19: wait for the last write at shutdown
+    title: 'shutdown completes while a write is in flight',
     file: 'raft/runtime/shutdown.ts',
     find: 'await end;',
     replace: '',

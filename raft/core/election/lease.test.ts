@@ -141,7 +141,7 @@ describe('a leader whose process was suspended', () => {
     }
   });
 
-  // Covers rule 13
+  // Covers invariant 13: allow for process pauses
   it('steps down if all replies are to requests sent before the pause', () => {
     const node = newNode();
     const { out } = elect(node);

@@ -24,7 +24,7 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(30);
   });
 
-  // Covers rule 39
+  // Covers invariant 39: only a sole voter commits a change alone
   it('lets a sole voter commit its change alone once it holds the entry', () => {
     const commitment = new Commitment(voters('a'), 1);
     commitment.match('a', 4);

@@ -58,7 +58,7 @@ export class Commitment {
    * Lets `server` commit the configuration entry at `index` with its own copy. It must be the only
    * voter before that entry, and remain a voter after it. With one or two voters, every quorum then
    * contains `server`, so no leader can be elected without the entry. Later entries need a quorum
-   * of the new configuration as usual (rule 39).
+   * of the new configuration as usual (invariant 39: only a sole voter commits a change alone).
    */
   commitAlone(server: ServerID, index: number): void {
     this.#soleVoter = { server, index };

@@ -219,7 +219,8 @@ export const onSnapshotReply: PeerHandler<'snapshotReply'> = (node, sent, out) =
 /**
  * Records that the peer is alive as of its reply, as Go does. Dating contact from the request would
  * charge two round trips to the lease. A reply may have waited out a process pause, however, so
- * contact is never dated later than one lease after the request (rule 13).
+ * contact is never dated later than one lease after the request (invariant 13: allow for process
+ * pauses).
  */
 function recordContact(
   { config }: NodeState,

@@ -187,7 +187,7 @@ describe('while a user snapshot is being copied', () => {
     expect(singleEffect(propose(node), 'startAppend').entries).toMatchObject([{ index: 3 }]);
   });
 
-  // Covers rule 10
+  // Covers invariant 10: never overwrite committed entries
   it('aborts and discards the copy if leadership is lost', () => {
     const node = leader();
     const leadership = leadershipOf(node);
@@ -203,7 +203,7 @@ describe('while a user snapshot is being copied', () => {
 });
 
 describe('a leader deposed during a restore', () => {
-  // Covers rule 10
+  // Covers invariant 10: never overwrite committed entries
   it('ignores a copy that completes after it stepped down', () => {
     const node = leader();
     const leadership = leadershipOf(node);

@@ -76,9 +76,10 @@ export function abandonRestore(leadership: Leadership, error: Error, out: Effect
 }
 
 /**
- * Announces the restore and confirms leadership with a quorum (rule 10). This runs once before the
- * FSM restores the snapshot, and again before the snapshot is stored. It is a peer-loop handler
- * because the main loop is blocked during the second check.
+ * Announces the restore and confirms leadership with a quorum (invariant 10: never overwrite
+ * committed entries). This runs once before the FSM restores the snapshot, and again before the
+ * snapshot is stored. It is a peer-loop handler because the main loop is blocked during the second
+ * check.
  */
 export const onVerifyRestore: PeerHandler<'verifyRestore'> = (node, input, out) => {
   const { leadership, restoreID, requestID } = input;

@@ -331,7 +331,10 @@ export class FsmLoop {
     }
   }
 
-  /** Yields to the event loop, so that heartbeats and reads are not delayed (rule 14). */
+  /**
+   * Yields to the event loop, so that heartbeats and reads are not delayed (invariant 14: bound
+   * queues and long tasks).
+   */
   async #yield(): Promise<void> {
     await new Promise<void>((resume) => this.#context.clock.afterIO(resume));
     this.#sliceStartMs = this.#context.clock.monotonicMs();

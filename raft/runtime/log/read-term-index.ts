@@ -18,9 +18,10 @@ async function readTerm(logs: LogStore, index: number): Promise<number | undefin
 }
 
 /**
- * Builds the term index of a stored log, which lets conflict checks run from memory (rule 18). Uses
- * binary search: terms never decrease, so if both ends of a range have the same term, all its
- * entries do. Ten million entries in a few dozen terms need a few hundred reads.
+ * Builds the term index of a stored log, which lets conflict checks run from memory
+ * (invariant 18: a compacted entry is not a conflict). Uses binary search: terms never decrease, so
+ * if both ends of a range have the same term, all its entries do. Ten million entries in a few
+ * dozen terms need a few hundred reads.
  *
  * @param snapshotIndex where a user restore may have left a gap; 0 for none
  * @param from entries before this index are ignored
@@ -69,9 +70,9 @@ export async function readIntactTerms(
 
 /**
  * Reads the terms of the entries that follow a snapshot. The term of the entry at the snapshot's
- * index shows whether they belong to the same history (rule 8). If that entry is corrupt, either of
- * two facts shows the same: the entry was committed, or the leader that created the snapshot's last
- * entry also created the next one (Log Matching, §5.3).
+ * index shows whether they belong to the same history (invariant 8: install snapshots atomically).
+ * If that entry is corrupt, either of two facts shows the same: the entry was committed, or the
+ * leader that created the snapshot's last entry also created the next one (Log Matching, §5.3).
  */
 async function readTermsFromSnapshot(
   logs: LogStore,

@@ -148,7 +148,7 @@ describe('StoreWriter with a store that has no optional methods', () => {
     ]);
   });
 
-  // Covers rule 9
+  // Covers invariant 9: write the term and vote together
   it('treats a vote as durable only after its last key is written', async () => {
     const { writer, store } = newStoreWriter(new HookedStore());
     const gate = new Gate();
@@ -296,7 +296,7 @@ describe('StoreWriter failures', () => {
 });
 
 describe('StoreWriter.close', () => {
-  // Covers rule 19
+  // Covers invariant 19: wait for the last write at shutdown
   it('lets the current write finish and drops queued writes', async () => {
     const { writer, store, gate } = setUpBlocked();
     const first = writer.persistHardState(1, null);

@@ -41,7 +41,7 @@ interface WriteJob {
 /**
  * Serializes all writes to the log, term and vote through one queue. After the first failure, no
  * further write is performed or reported as successful, because an fsync that follows a failed one
- * cannot be trusted (rule 1).
+ * cannot be trusted (invariant 1: stop at the first failed write).
  */
 export class StoreWriter {
   readonly #context: NodeContext;
@@ -127,9 +127,10 @@ export class StoreWriter {
   }
 
   /**
-   * Persists the term and vote so that a crash cannot lead to a second vote in one term (rule 9):
-   * atomically if the store supports it, otherwise in a crash-safe order. The current term is
-   * written first, and a vote is ignored until its own term is written.
+   * Persists the term and vote so that a crash cannot lead to a second vote in one term
+   * (invariant 9: write the term and vote together): atomically if the store supports it, otherwise
+   * in a crash-safe order. The current term is written first, and a vote is ignored until its own
+   * term is written.
    */
   persistHardState(term: number, vote: Vote | null): Promise<void> {
     const { stable } = this.#context.dependencies;
@@ -233,7 +234,7 @@ export class StoreWriter {
 
   /**
    * Deletes the log up to `upTo` in ascending chunks, interleaved with other writes so that appends
-   * are not delayed (rule 12).
+   * are not delayed (invariant 12: compact the log in small batches).
    */
   compact(upTo: number): void {
     if (this.#compactTo === 0) this.#compactSinceMs = this.#context.telemetry.nowMs();

@@ -37,7 +37,8 @@ export function compareSnapshots(one: SnapshotEnd, other: SnapshotEnd): number {
 
 /**
  * True if the log belongs to the snapshot's history. A crash between storing a snapshot and deleting
- * the log that it replaces leaves a stale log, which startup must delete (rule 8).
+ * the log that it replaces leaves a stale log, which startup must delete (invariant 8: install
+ * snapshots atomically).
  */
 function isSameHistory(terms: TermIndex, snapshot: SnapshotEnd): boolean {
   const { firstIndex, lastIndex } = terms;

@@ -25,8 +25,8 @@ type Report = (watched: WatchedOperation, ms: number) => void;
 /**
  * Detects operations that exceed their timeout. All operations share one timer, so the overhead is
  * minimal. Time spent with the process suspended is excluded, because no result could be delivered
- * (rule 13). So is time spent waiting for the thread pool, because the operation could not reach
- * the disk.
+ * (invariant 13: allow for process pauses). So is time spent waiting for the thread pool, because
+ * the operation could not reach the disk.
  */
 export class Watchdog {
   readonly #clock: Clock;

@@ -119,7 +119,7 @@ describe('heartbeat fast path', () => {
     expect(posted).toEqual(['appendEntries']);
   });
 
-  // Covers rule 7
+  // Covers invariant 7: expose only durable state
   it('is disabled until the term is durable', () => {
     const { send, posted, writer } = setUp();
     writer.durableTerm = TERM - 1;
@@ -161,7 +161,7 @@ describe('Inbound', () => {
     expect(posted).toEqual([]);
   });
 
-  // Covers rule 1
+  // Covers invariant 1: stop at the first failed write
   it('ignores all requests, including heartbeats, after the node stops', () => {
     const { send, posted, context } = setUp();
     context.isStopped = true;
@@ -293,7 +293,7 @@ describe('inbound RPCs on a running node', () => {
     await node.cluster.close();
   });
 
-  // Covers rule 16
+  // Covers invariant 16: coalesce only consecutive appends
   it('coalesces queued requests into one write and responds in order', async () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);

@@ -75,7 +75,8 @@ export class Inbound {
 
   /**
    * Handles one request. Returns a promise if the store must be read first; await it to preserve
-   * request order. A stopped node never responds, because its last write may have failed (rule 1).
+   * request order. A stopped node never responds, because its last write may have failed
+   * (invariant 1: stop at the first failed write).
    */
   handle(rpc: RPC): Promise<void> | undefined {
     const { command } = rpc;
@@ -173,8 +174,8 @@ export class Inbound {
   /**
    * The heartbeat fast path. If the sender is the known leader, a heartbeat changes only the last
    * contact time and the restore flag, and can bypass the main loop. Its term must already be
-   * durable, or a crash could undo it (rule 7). Returns null for all other heartbeats (upstream
-   * #695).
+   * durable, or a crash could undo it (invariant 7: expose only durable state). Returns null for
+   * all other heartbeats (upstream #695).
    */
   #fastPathReply(request: AppendEntriesRequest, nowMs: number): AppendEntriesResponse | null {
     const { node } = this.#context;

@@ -67,7 +67,7 @@ describe('linearizable reads', () => {
     await nodes.close();
   });
 
-  // Covers rule 11
+  // Covers invariant 11: confirm leadership and wait before a read
   it('retries if an uncommitted restore has replaced the state', async () => {
     const restore = newDeferred<void>();
     let pending: Promise<void> | undefined = restore.promise;

@@ -53,8 +53,9 @@ export class LinearizableReader {
 
   /**
    * The last step of a linearizable read: waits until the FSM has applied the read index, so that
-   * the result is not stale (rule 11). If an uncommitted user restore has replaced the state in the
-   * meantime, the read is retried, and the core delays it until the restore commits.
+   * the result is not stale (invariant 11: confirm leadership and wait before a read). If an
+   * uncommitted user restore has replaced the state in the meantime, the read is retried, and the
+   * core delays it until the restore commits.
    */
   #readAt(index: number): MaybePromise<number> {
     const fsm = this.#fsm;

@@ -47,7 +47,10 @@ export class MainLoop {
   #dequeuedProposals: readonly Proposal[] = [];
   #stepStartedMs = 0;
 
-  /** @param hasCapacity false while too many entries are in flight, which bounds memory (rule 14) */
+  /**
+   * @param hasCapacity false while too many entries are in flight
+   *   (invariant 14: bound queues and long tasks)
+   */
   constructor(
     context: NodeContext,
     effectRunner: EffectRunner,

@@ -148,7 +148,7 @@ describe('non-pipelined AppendEntries', () => {
   });
 });
 
-// Covers rule 6
+// Covers invariant 6: recheck leadership after reading entries
 describe('stale requests', () => {
   it.each([
     ['leadership is lost', 'leadership'],

@@ -39,8 +39,8 @@ interface OpenPipeline {
 
 /**
  * Sends entries and heartbeats to followers. Rechecks leadership after an asynchronous log read, in
- * the same tick as the send, because a new leader may have replaced the entries (rule 6). Go:
- * `replicate`.
+ * the same tick as the send, because a new leader may have replaced the entries
+ * (invariant 6: recheck leadership after reading entries). Go: `replicate`.
  */
 export class PeerSenders {
   readonly #context: NodeContext;

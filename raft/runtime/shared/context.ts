@@ -33,7 +33,7 @@ export interface NodeContext {
   untilPublished(): Promise<void>;
   /**
    * True once the node has stopped. It must then neither write nor respond, or it could acknowledge
-   * entries after a failed write (rule 1).
+   * entries after a failed write (invariant 1: stop at the first failed write).
    */
   readonly isStopped: boolean;
   /** Aborted with `ErrRaftShutdown` when the node stops. */

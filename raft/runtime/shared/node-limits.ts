@@ -26,13 +26,19 @@ export interface NodeLimits {
   readonly batchEntries: number;
   /** Bytes of commands appended in one step, after the first command. */
   readonly batchBytes: number;
-  /** A leader's in-flight entries before proposals must wait, which bounds memory (rule 14). */
+  /**
+   * A leader's in-flight entries before proposals must wait, which bounds memory
+   * (invariant 14: bound queues and long tasks).
+   */
   readonly inFlightEntries: number;
   /** Bytes of a leader's entries in flight, before proposals must wait. */
   readonly inFlightBytes: number;
   /** Requests in flight to one follower; the transport's own limit may be lower. */
   readonly pipelinedRequests: number;
-  /** Bytes in one AppendEntries after its first entry, so heartbeats are not delayed (rule 14). */
+  /**
+   * Bytes in one AppendEntries after its first entry, so heartbeats are not delayed
+   * (invariant 14: bound queues and long tasks).
+   */
   readonly requestBytes: number;
   /** Bytes compared when a leader resends old entries. */
   readonly comparedBytes: number;

@@ -3,8 +3,9 @@ import { RaftState } from '../../state.ts';
 
 /**
  * The state visible to the application, as of the last effect list whose writes are durable. It
- * never includes a term or vote that a crash could undo (rule 7). A leader's `lastIndex` does
- * include entries that are still being written, because they are replicated in parallel.
+ * never includes a term or vote that a crash could undo (invariant 7: expose only durable state). A
+ * leader's `lastIndex` does include entries that are still being written, because they are
+ * replicated in parallel.
  */
 export interface Published {
   readonly term: number;

@@ -13,7 +13,8 @@ const MAX_READABLE_COPY_BYTES = 512 * 1024 * 1024;
 /**
  * Makes the sink of a user restore readable before it is closed, by keeping a copy of its data in
  * memory. Closing a sink cannot be undone, so the leader must restore its FSM and confirm its quorum
- * first (rule 10). Returns `sink` itself if it is readable already, or if the backup is too large.
+ * first (invariant 10: never overwrite committed entries). Returns `sink` itself if it is readable
+ * already, or if the backup is too large.
  */
 export function withReadableCopy(
   sink: SnapshotSink,

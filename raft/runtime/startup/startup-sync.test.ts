@@ -14,7 +14,8 @@ const SYNC_MS = 10;
 const silent = { writeIssued() {}, snapshotAppeared() {}, writeSynced() {}, writeFailed() {} };
 
 // A kill between a write and its sync leaves an entry that is readable but would not survive a
-// power loss. A restarted node must sync it before acknowledging it (rule 5).
+// power loss. A restarted node must sync it before acknowledging it (invariant 5: sync the stores
+// at startup).
 it.each([
   ['a combined log and stable store', true],
   ['a separate log store', false],

@@ -227,7 +227,7 @@ describe('startup from a snapshot', () => {
 });
 
 describe('reconciling the log with the snapshot at startup', () => {
-  // Covers rule 8
+  // Covers invariant 8: install snapshots atomically
   it('deletes a conflicting log left by a crash during snapshot installation', async () => {
     const snaps = snapshotsOf({ index: 10, term: 5 });
     const logs = [first, ...[2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12].map((i) => logOf(i, 2))];

@@ -86,8 +86,9 @@ function corruptStateError(text: string): RaftError {
 }
 
 /**
- * Reads the state of a node from its stores, and makes it durable before it is used (rule 5): after
- * a kill, a write may be visible but not synced. Go: the first half of `NewRaft`.
+ * Reads the state of a node from its stores, and makes it durable before it is used
+ * (invariant 5: sync the stores at startup): after a kill, a write may be visible but not synced.
+ * Go: the first half of `NewRaft`.
  *
  * @param acceptLossAfter set by a recovery that may give up the entries after this index
  */

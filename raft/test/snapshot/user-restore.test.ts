@@ -167,7 +167,7 @@ describe('a successful restore', () => {
 });
 
 describe('a restore by a deposed leader', () => {
-  // Covers rule 10
+  // Covers invariant 10: never overwrite committed entries
   it('fails without storing a snapshot, so that nodes do not diverge', async () => {
     const { cluster, time, leader, raft, others } = await started();
     const gate = new Gate();

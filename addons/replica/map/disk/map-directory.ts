@@ -150,7 +150,7 @@ export class MapDirectory {
 
   async #openNewest(): Promise<DiskStore> {
     // Needed at startup too: a killed process may have renamed the file without syncing, and power
-    // loss could then undo the rename (rule 5).
+    // loss could then undo the rename (invariant 5: sync the stores at startup).
     await syncDirectory(this.#lock.path);
     const path = join(this.#lock.path, mapFileName(this.#number));
     await checkFile(path, path + LOCK_SUFFIX);

@@ -4,7 +4,8 @@ import type { Invariant } from '../../checker/invariant-checker.ts';
 export const requestsHaveLimits: Invariant = {
   name: 'requests-have-limits',
   source:
-    'hashicorp/raft v1.7.3, Config.MaxAppendEntries; docs/maintainers/safety-invariants.md, rule 14',
+    'hashicorp/raft v1.7.3, Config.MaxAppendEntries; ' +
+    'docs/maintainers/safety-invariants.md (invariant 14: bound queues and long tasks)',
   watch(_facts, violated) {
     return {
       requestSent({ id, profile }, request) {
