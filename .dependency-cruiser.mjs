@@ -3,6 +3,7 @@
 
 const TEST = '\\.test\\.(ts|mjs)$';
 const HELPERS = '^internal/';
+const CODEC = '^internal/codec/';
 const LIBRARY = '^(raft|transport|store|snapshot|observer)/';
 const ROOT_ENTRY_POINTS = '^(index|typed|browser)\\.ts$';
 const SHIPPED = [HELPERS, LIBRARY, ROOT_ENTRY_POINTS, '^(addons|testing)/'];
@@ -104,9 +105,12 @@ const packages = [
   forbid(
     'raft-needs-no-packages',
     // `#pino` resolves to a stub outside Node.js.
-    { path: '^(raft|internal)/', pathNot: '^internal/log/pino/' },
+    { path: '^(raft|internal)/', pathNot: ['^internal/log/pino/', CODEC] },
     { path: PACKAGES },
   ),
+  forbid('codec-needs-only-msgpackr', { path: CODEC }, { path: '^node_modules/(?!msgpackr/)' }),
+  // raft/typed/ receives the codec as an argument, so that raft/ does not load msgpackr.
+  forbid('raft-needs-no-codec', { path: '^(raft|internal)/', pathNot: CODEC }, { path: CODEC }),
   forbid(
     'shipped-code-needs-only-dependencies',
     // The build bundles modern-tar, and the libraries of the CLI and its dashboard.

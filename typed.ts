@@ -9,12 +9,12 @@
  * @packageDocumentation
  */
 
+import { msgpackCodec } from './internal/codec/msgpack-codec.ts';
 import { isDurableStorage } from './raft/ports/durable-fsm.ts';
 import type { CheckedMethod } from './raft/typed/buffer-check.ts';
 import { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
 import type { Codec } from './raft/typed/item-frames.ts';
 import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
-import { msgpackCodec } from './snapshot/msgpack-codec.ts';
 
 export type { DurableFSM, DurableStorage, Position } from './raft/ports/durable-fsm.ts';
 export type { DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';

@@ -11,8 +11,4 @@ export {
   encodeSnapshotMeta,
   type StoredSnapshotMeta,
 } from './file/snapshot-meta-codec.ts';
-export { COMMAND_LIMITS, msgpackCodec } from './msgpack-codec.ts';
 export { newestFirst, parseSnapshotName } from './snapshot-name.ts';
-export { readValue, viewValue } from './value/read-value.ts';
-export { MAX_KEY_LENGTH, type ValueLimits } from './value/value-format.ts';
-export { writeValue } from './value/write-value.ts';

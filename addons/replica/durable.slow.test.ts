@@ -4,9 +4,9 @@ import {
   type SimulatedReplica,
   SimulatedReplicas,
 } from '../../dev/sim/replica/simulated-replicas.ts';
+import { msgpackCodec } from '../../internal/codec/msgpack-codec.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { systemClock } from '../../internal/time/clock.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { barrierMarker, Comparisons } from '../admin/compare/comparisons.ts';
 import { type Entry, encodeEntry } from './commands/entry.ts';
 import type { AnyMachine } from './commands/state-machine.ts';

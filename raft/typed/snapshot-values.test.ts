@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { TestCluster } from '../../dev/fixtures/runtime.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { msgpackCodec } from '../../internal/codec/msgpack-codec.ts';
 import { persistToBytes } from '../../testing/fake/fake-snapshot.ts';
 import { type Codec, typed, typedFSM } from '../../typed.ts';
 import type { FSM } from '../ports/fsm.ts';

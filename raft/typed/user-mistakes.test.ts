@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../internal/bytes.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { msgpackCodec } from '../../internal/codec/msgpack-codec.ts';
 import { persistToBytes } from '../../testing/fake/fake-snapshot.ts';
 import { TypedFSM } from './typed-fsm.ts';
 

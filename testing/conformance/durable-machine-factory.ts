@@ -1,5 +1,6 @@
 import { requireSync } from '../../internal/callbacks.ts';
 import { checkMethods } from '../../internal/checks.ts';
+import { msgpackCodec } from '../../internal/codec/msgpack-codec.ts';
 import { DURABLE_METHODS, type DurableFSM, type Position } from '../../raft/ports/durable-fsm.ts';
 import { checkResponses, type FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { copyCommand, type Log, type MaybePromise } from '../../raft/ports/log.ts';
@@ -7,7 +8,6 @@ import { type DurableMachine, TypedDurableFSM } from '../../raft/typed/durable-m
 import { FrameWriter } from '../../raft/typed/item-frames.ts';
 import { checkItems } from '../../raft/typed/snapshot-items.ts';
 import { TypedValues } from '../../raft/typed/typed-values.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 
 /**
  * Opens the `DurableMachine` under test and generates its commands.

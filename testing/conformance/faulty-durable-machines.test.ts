@@ -2,11 +2,11 @@ import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } f
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { msgpackCodec } from '../../internal/codec/msgpack-codec.ts';
 import type { Position } from '../../raft/ports/durable-fsm.ts';
 import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
 import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
 import type { TypedLog } from '../../raft/typed/typed-values.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { typedFSM } from '../../typed.ts';
 import { durableMachineConformance } from './durable-machine.ts';
 

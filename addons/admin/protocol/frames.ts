@@ -1,6 +1,8 @@
 import { wellFormed } from '../../../internal/bytes.ts';
+import { readValue } from '../../../internal/codec/read-value.ts';
+import type { ValueLimits } from '../../../internal/codec/value-format.ts';
+import { writeValue } from '../../../internal/codec/write-value.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { readValue, type ValueLimits, writeValue } from '../../../snapshot/internal.ts';
 import { ReceiveBuffer } from '../../../transport/portable.ts';
 
 /** The first byte of a request protocol connection; see `docs/maintainers/formats.md`. */

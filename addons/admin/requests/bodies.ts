@@ -1,7 +1,9 @@
+import { readValue } from '../../../internal/codec/read-value.ts';
+import type { ValueLimits } from '../../../internal/codec/value-format.ts';
+import { writeValue } from '../../../internal/codec/write-value.ts';
 import { printable } from '../../../internal/text.ts';
 import { assertBytes, assertString, type Validator } from '../../../internal/validators.ts';
 import { wrapError } from '../../../raft/internal.ts';
-import { readValue, type ValueLimits, writeValue } from '../../../snapshot/internal.ts';
 
 const LIMITS: ValueLimits = { maxDepth: 8, maxElements: 100_000 };
 

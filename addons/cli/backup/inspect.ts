@@ -1,3 +1,4 @@
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import {
   humanizeBytes,
   humanizeCount,
@@ -6,7 +7,7 @@ import {
 } from '../../../internal/text.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { FrameReader, hasCode } from '../../../raft/internal.ts';
-import { msgpackCodec, parseSnapshotName } from '../../../snapshot/internal.ts';
+import { parseSnapshotName } from '../../../snapshot/internal.ts';
 import type { Codec } from '../../../typed.ts';
 import type { Backup, BackupInfo } from '../../admin/archive/archive.ts';
 import { checkBackup } from '../../admin/archive/archive-file.ts';

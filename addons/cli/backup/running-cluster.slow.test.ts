@@ -13,10 +13,10 @@ import {
 } from '../../../dev/fixtures/admin/admin-cluster.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { FrameWriter } from '../../../raft/typed/item-frames.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { writeArchive } from '../../admin/archive/archive.ts';
 import { readArchiveFile, writeArchiveFile } from '../../admin/archive/archive-file.ts';
 import { Connection } from '../connection.ts';

@@ -1,6 +1,6 @@
 import { decodeConfiguration, LogType, logTypeToString, ServerSuffrage } from '../../../index.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { humanizeBytes, previewText, previewValue, quotedBytes } from '../../../internal/text.ts';
-import { msgpackCodec } from '../../../snapshot/internal.ts';
 import type { EntryExcerpt } from '../../admin/requests/read-log.ts';
 import { decodeEntry, isReplicaEntry } from '../../replica/commands/entry.ts';
 

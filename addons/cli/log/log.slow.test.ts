@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { quorate, raftCluster, replicaCluster } from '../../../dev/fixtures/admin/admin-cluster.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { nameOfEntry } from '../../../raft/apply-failure.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 
 it('shows the same entries from a running Raft node and from its data directory', async () => {
   const cluster = await raftCluster();

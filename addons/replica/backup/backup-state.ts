@@ -1,7 +1,7 @@
 import { copyBytes } from '../../../internal/bytes.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { FrameReader, FrameWriter } from '../../../raft/internal.ts';
-import { msgpackCodec } from '../../../snapshot/internal.ts';
 import type { Codec } from '../../../typed.ts';
 import { readHeader } from '../commands/snapshot-format.ts';
 import { LOCKS } from '../locks/lock-command.ts';

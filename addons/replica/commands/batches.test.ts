@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { SimulatedDatabase } from '../../../dev/sim/durable/simulated-database.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { nameOfEntry, reportApplyFailure } from '../../../raft/apply-failure.ts';
@@ -7,7 +8,6 @@ import { DATABASES } from '../../../raft/durable/database.ts';
 import { positionAfter } from '../../../raft/durable/position.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import type { TypedLog } from '../../../raft/typed/typed-values.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { persistToBytes } from '../../../testing/fake/fake-snapshot.ts';
 import { BuiltInMachine } from './built-in.ts';
 import { type Entry, encodeEntry } from './entry.ts';

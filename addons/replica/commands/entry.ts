@@ -1,10 +1,12 @@
 import type { ServerID } from '../../../index.ts';
 import { bytesEqual, copyBytes } from '../../../internal/bytes.ts';
 import { unknownVersion } from '../../../internal/checks.ts';
+import { readValue } from '../../../internal/codec/read-value.ts';
+import type { ValueLimits } from '../../../internal/codec/value-format.ts';
+import { writeValue } from '../../../internal/codec/write-value.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { allocate } from '../../../internal/slab.ts';
 import { asError } from '../../../raft/internal.ts';
-import { readValue, type ValueLimits, writeValue } from '../../../snapshot/internal.ts';
 import type { Tick } from '../time/cluster-clock.ts';
 import { isVersionList, type VersionList } from './version-list.ts';
 

@@ -3,10 +3,10 @@ import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger
 import { TestCluster } from '../../../dev/fixtures/runtime.ts';
 import { Register } from '../../../dev/sim/replica/register.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { setSliceClock } from '../../../internal/time/time-slicer.ts';
 import { Timestamp, ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { persistToBytes } from '../../../testing/fake/fake-snapshot.ts';
 import type { SessionInput } from './client-session.ts';
 import { type Entry, encodeEntry } from './entry.ts';

@@ -1,8 +1,8 @@
 import type { FSMSnapshot, ServerID } from '../../../index.ts';
 import { copyBytes } from '../../../internal/bytes.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { captureItems, FrameReader, TimeSlices, writeItems } from '../../../raft/internal.ts';
-import { msgpackCodec } from '../../../snapshot/internal.ts';
 import type { ClockItem } from '../time/cluster-clock.ts';
 import { BuiltInMachine } from './built-in.ts';
 import type { MachineSet } from './machine-set.ts';

@@ -3,9 +3,9 @@ import {
   type SimulatedReplica,
   SimulatedReplicas,
 } from '../../../dev/sim/replica/simulated-replicas.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
 import type { Log } from '../../../raft/ports/log.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { encodeEntry } from './entry.ts';
 import type { StateMachine } from './state-machine.ts';
 import { VersionRecord } from './version-record.ts';

@@ -8,10 +8,10 @@ import {
   type SimulatedReplica,
   SimulatedReplicas,
 } from '../../../dev/sim/replica/simulated-replicas.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { RaftState } from '../../../raft/state.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { Scheduler, SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { ReplicaEvents } from './listeners.ts';
 import { NodeEvents } from './node-events.ts';

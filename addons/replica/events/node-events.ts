@@ -9,13 +9,13 @@ import {
   raftStateToString,
 } from '../../../index.ts';
 import { onAbort } from '../../../internal/abort.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 import { inConfiguration } from '../../../raft/internal.ts';
-import { msgpackCodec } from '../../../snapshot/internal.ts';
 import { BuiltInMachine } from '../commands/built-in.ts';
 import { type AnyMachine, decodeMachineCommand } from '../commands/state-machine.ts';
 import { withDeadline } from '../retry.ts';

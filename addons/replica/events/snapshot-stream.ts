@@ -8,11 +8,11 @@ import {
   SnapshotVersionMax,
 } from '../../../index.ts';
 import { unknownVersion } from '../../../internal/checks.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ClosingReader, ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { asError, openState } from '../../../raft/internal.ts';
-import { msgpackCodec } from '../../../snapshot/internal.ts';
 import { ReceiveBuffer } from '../../../transport/portable.ts';
 
 /** The subset of a web `ReadableStream` needed to read a snapshot. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { MapHarness } from '../../../dev/fixtures/replica/map-harness.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 
 const bytesOf = (value: unknown): number[] => [...msgpackCodec.encode([value]).subarray(1)];
 

@@ -1,5 +1,5 @@
 import { throwInvalid } from '../../../internal/checks.ts';
-import { MAX_KEY_LENGTH } from '../../../snapshot/internal.ts';
+import { MAX_KEY_LENGTH } from '../../../internal/codec/value-format.ts';
 
 /** A key of a `ReplicatedMap`: a finite number, or a string of at most 16,000 characters. */
 export type MapKey = string | number;

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { MAP_KINDS, MapHarness } from '../../../dev/fixtures/replica/map-harness.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { MapStore } from './map-store.ts';
 
 afterEach(() => MapHarness.closeAll());

@@ -1,9 +1,9 @@
 import type { MaybePromise } from '../../../index.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { previewValue } from '../../../internal/text.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { ITEM_PREVIEW_LENGTH, type StateItem, stateItemOf } from '../../../raft/internal.ts';
-import { msgpackCodec } from '../../../snapshot/internal.ts';
 import { type MapKey, textOf } from './map-key.ts';
 import type { StoredValue } from './map-store.ts';
 import { type PackedBytes, type pack, unpackInto } from './packed-bytes.ts';

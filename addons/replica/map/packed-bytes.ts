@@ -1,4 +1,4 @@
-import { msgpackCodec } from '../../../snapshot/internal.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 
 /**
  * An encoded value that owns its memory. Short values are strings with one character per byte: a

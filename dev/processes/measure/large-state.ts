@@ -12,7 +12,7 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import { parseArgs } from 'node:util';
 import { DurableMapMachine } from '../../../addons/replica/map/disk/durable-map-machine.ts';
 import { pack } from '../../../addons/replica/map/packed-bytes.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { freeAddress } from '../cluster/ports.ts';
 import { check, runCheck, UsageError } from '../command-line.ts';
 import { firstValueOf, keyOf, LargeReplica, VALUE_BYTES } from './large-calls.ts';

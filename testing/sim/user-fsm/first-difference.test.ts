@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../../internal/bytes.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { firstDifference, formatBytes, formatResult } from './first-difference.ts';
 
 const differ = (a: Uint8Array, b: Uint8Array) => firstDifference(a, b, 'on n1', 'on n2');

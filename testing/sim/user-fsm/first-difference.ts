@@ -1,6 +1,6 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { isBytes, isError } from '../../../internal/type-guards.ts';
-import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 
 /** The maximum number of characters shown for a value. */
 const MAX_TEXT = 60;

@@ -2,10 +2,10 @@ import { ReplicatedFSM } from '../../../../addons/replica/commands/replicated-fs
 import { LOCKS } from '../../../../addons/replica/locks/lock-command.ts';
 import { LockTable } from '../../../../addons/replica/locks/lock-table.ts';
 import { machineOf, replicatedMap } from '../../../../addons/replica/map/replicated-map.ts';
+import { msgpackCodec } from '../../../../internal/codec/msgpack-codec.ts';
 import { silentLogger } from '../../../../internal/log/logger.ts';
 import { hasVote } from '../../../../raft/configuration.ts';
 import { type Log, LogType } from '../../../../raft/ports/log.ts';
-import { msgpackCodec } from '../../../../snapshot/msgpack-codec.ts';
 import { Journal } from './journal.ts';
 import type { History, Key } from './model/history.ts';
 import { namedEntries, textOf } from './values.ts';

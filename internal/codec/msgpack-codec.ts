@@ -1,7 +1,6 @@
-import type { Codec } from '../raft/typed/item-frames.ts';
-import { readValue } from './value/read-value.ts';
-import type { ValueLimits } from './value/value-format.ts';
-import { writeValue } from './value/write-value.ts';
+import { readValue } from './read-value.ts';
+import type { ValueLimits } from './value-format.ts';
+import { writeValue } from './write-value.ts';
 
 export const COMMAND_LIMITS: ValueLimits = { maxDepth: 1000, maxElements: 1_000_000 };
 /** A snapshot item may be the entire state, with a maximally nested command several levels down. */
@@ -14,7 +13,7 @@ const ITEM_LIMITS: ValueLimits = { maxDepth: 1200, maxElements: Number.POSITIVE_
  * as `set[1].tags: a Set`. Results never share memory with the input. See `docs/guides/replicas.md` for
  * the full table.
  */
-export const msgpackCodec: Codec = Object.freeze({
+export const msgpackCodec = Object.freeze({
   encode: (value: unknown) => writeValue(value, COMMAND_LIMITS).slice(),
   decode: (bytes: Uint8Array) => readValue(bytes, COMMAND_LIMITS),
   encodeItem: (item: unknown) => writeValue(item, ITEM_LIMITS),

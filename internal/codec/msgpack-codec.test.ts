@@ -2,10 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { pack, unpack } from 'msgpackr/pack';
 import { describe, expect, it } from 'vitest';
-import { fc, runs } from '../dev/fixtures/fast-check.ts';
-import { TimeSlices } from '../internal/time/time-slicer.ts';
-import { Timestamp } from '../internal/time/timestamp.ts';
-import { readItems, writeItems } from '../raft/typed/item-frames.ts';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
+import { readItems, writeItems } from '../../raft/typed/item-frames.ts';
+import { TimeSlices } from '../time/time-slicer.ts';
+import { Timestamp } from '../time/timestamp.ts';
 import { msgpackCodec } from './msgpack-codec.ts';
 
 const { encode, decode } = msgpackCodec;

@@ -1,6 +1,6 @@
 /** Validates a value before encoding, rejecting anything that msgpackr would not round-trip. */
 
-import { Timestamp } from '../../internal/time/timestamp.ts';
+import { Timestamp } from '../time/timestamp.ts';
 import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,

@@ -2,7 +2,7 @@
  * Validates bytes before decoding: msgpackr has no limits, and its extensions cannot be disabled.
  */
 
-import { hexByte, MsgpackError } from '../../internal/msgpack/error.ts';
+import { hexByte, MsgpackError } from '../msgpack/error.ts';
 import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,

@@ -1,6 +1,6 @@
 // This sub-path loads no native code, unlike the package's root.
 import { Unpackr } from 'msgpackr/unpack';
-import { MsgpackError } from '../../internal/msgpack/error.ts';
+import { MsgpackError } from '../msgpack/error.ts';
 import { scanValue } from './scan-value.ts';
 import { MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
 
