@@ -88,8 +88,8 @@ const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
   voteReply: onVoteReply,
   preVoteReply: (node, input, now, out) => {
     const isFollower = node.deadLeader?.candidacy === input.candidacy;
-    const rule = isFollower ? onFollowerPreVote : onPreVoteReply;
-    rule(node, input, now, out);
+    const handler = isFollower ? onFollowerPreVote : onPreVoteReply;
+    handler(node, input, now, out);
   },
   disconnected: onDisconnected,
   leaderRefuses: onLeaderRefuses,

@@ -40,7 +40,7 @@ export function isSameServer(one: PeerName, other: PeerName): boolean {
 
 /**
  * True when a message comes from another cluster. Separately bootstrapped clusters have equal
- * indexes and terms, so no later rule would notice. Messages without a cluster ID are accepted:
+ * indexes and terms, so no later check would notice. Messages without a cluster ID are accepted:
  * Go's servers never send one.
  */
 function isFromAnotherCluster(node: NodeState, { clusterID }: RPCHeader): boolean {
