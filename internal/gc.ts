@@ -75,9 +75,11 @@ function oldGenerationBytes(): number {
  * Allocates garbage in proportion to a short-lived buffer, so that a young-generation collection
  * frees the buffer before V8 resorts to a full one. Does nothing after {@link tuneGC}.
  *
- * With a large heap it allocates more. That costs about 15% of the throughput, but the alternative
- * is a series of full collections, each of which can outlast the leader's lease. With two million
- * live objects and commands of 4 or 64 KiB, it doubles the throughput.
+ * With commands of 64 KiB, this reduced garbage collection from 31% to 15% of a follower's CPU time.
+ *
+ * With a large heap it allocates three times as much, to prevent a series of full collections, each
+ * of which can outlast the leader's lease. With two million live objects and commands of 4 or
+ * 64 KiB, that doubles the throughput. With a small heap, it would cost about 15%.
  */
 export function fillYoungHeap(bufferBytes: number): void {
   if (isTuned) return;

@@ -32,6 +32,9 @@ export class SnapshotThread {
 
   private constructor(pool: Piscina) {
     this.#pool = pool;
+    // piscina has no option to disable respawning, but it only respawns up to `minThreads`. The pool
+    // is created with a minimum of 1, so that its thread starts immediately. The test "does not
+    // replace a thread that exits while idle" fails if piscina stops honoring this change.
     pool.options.minThreads = 0;
     pool.on('error', (error) => void this.terminate(asError(error)));
     // Deferred, because piscina reports the cause only after this event.
