@@ -57,7 +57,7 @@ const SHUTDOWN_TIMEOUT_MS = 10_000;
 export class NodeRunner implements NodeContext {
   readonly dependencies: NodeDependencies;
   /** The dependencies as the user passed them, without wrappers. */
-  readonly #userParts: NodeDependencies;
+  readonly #userDependencies: NodeDependencies;
   readonly #runInNodeContext = captureAsyncContext();
   readonly clock: Clock;
   readonly node: NodeState;
@@ -102,28 +102,28 @@ export class NodeRunner implements NodeContext {
   readonly ended = this.#ended.promise;
 
   private constructor(
-    userParts: NodeDependencies,
+    userDependencies: NodeDependencies,
     started: LoadedNode,
     owner: () => RaftNode | null,
   ) {
     const { node, telemetry, durable } = started;
     this.durable = durable;
-    this.#userParts = userParts;
-    this.dependencies = { ...userParts, logs: new CheckedLogs(userParts.logs) };
-    this.clock = clockOf(userParts.config);
+    this.#userDependencies = userDependencies;
+    this.dependencies = { ...userDependencies, logs: new CheckedLogs(userDependencies.logs) };
+    this.clock = clockOf(userDependencies.config);
     this.node = node;
     this.telemetry = telemetry;
     this.#owner = owner;
     this.#published = toPublished(node);
     this.#leaderLostMs = this.clock.monotonicMs();
-    this.#failure = userParts.logs.diskReport?.lastFailure() ?? null;
-    void userParts.logs.diskReport?.recordFailure(null);
-    this.pendingReplies = new PendingReplies(userParts.limits);
+    this.#failure = userDependencies.logs.diskReport?.lastFailure() ?? null;
+    void userDependencies.logs.diskReport?.recordFailure(null);
+    this.pendingReplies = new PendingReplies(userDependencies.limits);
     this.#leadershipNotifier = new LeadershipNotifier(this);
     this.#timers = new NodeTimers(this);
     this.#writer = new StoreWriter(this);
     this.watchdog = this.#writer.watchdog;
-    this.entries = new Entries(this.dependencies.logs, this.watchdog, userParts.limits);
+    this.entries = new Entries(this.dependencies.logs, this.watchdog, userDependencies.limits);
     this.fsm = new FsmLoop(this, () => this.#main.wake(), started.snapshot);
     this.#receiver = new SnapshotReceiver(this, this.fsm, this.#writer);
     this.restores = new UserRestores(this, this.#receiver, this.fsm, () => this.snapshots.take());
@@ -168,19 +168,19 @@ export class NodeRunner implements NodeContext {
 
   /** Reads the stores, builds the node and starts its loops. Go: `NewRaft`. */
   static async start(
-    userParts: NodeDependencies,
+    userDependencies: NodeDependencies,
     owner: () => RaftNode | null,
   ): Promise<NodeRunner> {
-    assertNotInUse(userParts);
-    const started = await loadNode(userParts).catch(async (error: unknown) => {
-      await userParts.logs?.diskReport?.recordFailure(
-        failureOf(asError(error), clockOf(userParts.config)),
+    assertNotInUse(userDependencies);
+    const started = await loadNode(userDependencies).catch(async (error: unknown) => {
+      await userDependencies.logs?.diskReport?.recordFailure(
+        failureOf(asError(error), clockOf(userDependencies.config)),
       );
       throw error;
     });
-    const runner = new NodeRunner(userParts, started, owner);
+    const runner = new NodeRunner(userDependencies, started, owner);
     runner.#startLoops();
-    if (userParts.config.restoreCommittedLogs === true) await runner.#awaitReplay();
+    if (userDependencies.config.restoreCommittedLogs === true) await runner.#awaitReplay();
     return runner;
   }
 
@@ -391,7 +391,7 @@ export class NodeRunner implements NodeContext {
   }
 
   async #stop(): Promise<void> {
-    const { trans, fsm, logs, stable } = this.#userParts;
+    const { trans, fsm, logs, stable } = this.#userDependencies;
     this.#isStopped = true;
     this.#stopController.abort(ErrRaftShutdown);
     const reason = this.#fatal ?? ErrRaftShutdown;
