@@ -77,6 +77,42 @@ const layers = [
   layer('dev', '^dev/', [...SHIPPED, '^examples/(?!playground/)']),
 ];
 
+/** The folders of raft/runtime/, lowest first. Its top-level files are above all of them. */
+const RUNTIME_ORDER = [
+  'shared',
+  'metrics',
+  'log',
+  'replication',
+  'snapshot',
+  'fsm',
+  'main-loop',
+  'startup',
+];
+
+/** The only upward imports: in the given folder, `from` may import types from `to`. */
+const UPWARD_TYPES = {
+  shared: {
+    from: '^raft/runtime/shared/context\\.ts$',
+    to: '^raft/runtime/(log/entries|log/watchdog|metrics/telemetry|snapshot/durable-state)\\.ts$',
+  },
+  snapshot: { from: '^raft/runtime/snapshot/', to: '^raft/runtime/fsm/fsm-loop\\.ts$' },
+};
+
+const runtimeOrder = RUNTIME_ORDER.flatMap((folder, at) => {
+  const name = `runtime-order-${folder}`;
+  const path = `^raft/runtime/${folder}/`;
+  const allowed = `^raft/runtime/(${RUNTIME_ORDER.slice(0, at + 1).join('|')})/`;
+  const above = { path: '^raft/runtime/', pathNot: allowed };
+  const exception = UPWARD_TYPES[folder];
+  if (exception === undefined) return [forbid(name, { path }, above)];
+  const { from, to } = exception;
+  return [
+    forbid(name, { path, pathNot: from }, above),
+    forbid(name, { path: from }, { ...above, pathNot: [allowed, to] }),
+    forbid(`${name}-types-only`, { path: from }, { path: to, dependencyTypesNot: ['type-only'] }),
+  ];
+});
+
 const ADD_ON_API = ['/index\\.ts$', '^[^/]+/internal\\.ts$', '^transport/portable\\.ts$'];
 /** Loaded on demand, so that a replica without TLS does not load node:tls. */
 const TLS = '^transport/stream/tls-stream-layer\\.ts$';
@@ -133,6 +169,7 @@ const packages = [
 export default {
   forbidden: [
     ...layers,
+    ...runtimeOrder,
     ...addOnBoundary,
     ...packages,
     forbid('no-cycles', {}, { circular: true }),

@@ -22,7 +22,7 @@ import type { Telemetry } from '../metrics/telemetry.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { snapshotLiveFSM } from '../snapshot/persist.ts';
 import { type RestorableSnapshot, restoreFsm } from '../snapshot/restore-fsm.ts';
-import { StateEpoch } from '../snapshot/snapshot-build.ts';
+import { type CapturedState, StateEpoch } from '../snapshot/snapshot-build.ts';
 import { BarrierReads } from './barrier-reads.ts';
 import { EntryApplier } from './entry-applier.ts';
 
@@ -32,18 +32,6 @@ const { LogCommand, LogBarrier, LogConfiguration } = LogType;
 const SLICE_MS = 5;
 
 const CANCELLED_BY_RESTORE = 'snapshot cancelled because the FSM is restoring another snapshot';
-
-/** A snapshot of the FSM, and the last entry in it. */
-export interface CapturedState<Snapshot = FSMSnapshot> {
-  readonly index: number;
-  readonly term: number;
-  readonly snapshot: Snapshot;
-  readonly epoch: StateEpoch;
-  /** `epoch.appliedBytes` at the time of the capture. */
-  readonly appliedBytes: number;
-  /** How long the capture blocked commands from being applied. */
-  readonly blockedMs: number;
-}
 
 /** A snapshot that replaces the state of the FSM. */
 export interface Replacement {

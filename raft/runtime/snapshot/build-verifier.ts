@@ -2,10 +2,10 @@ import { bytesEqual, concatBytes } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { asError, performStep } from '../../errors.ts';
 import type { SnapshotBuilder, VerificationLimits } from '../../ports/snapshot-builder.ts';
-import type { CapturedState, FsmLoop } from '../fsm/fsm-loop.ts';
+import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { MemorySink, persistFSM } from './persist.ts';
-import { runBuild, type StateEpoch } from './snapshot-build.ts';
+import { type CapturedState, runBuild, type StateEpoch } from './snapshot-build.ts';
 
 const DEFAULT_LIMITS: VerificationLimits = { maxInputBytes: 1024 * 1024, firstCheckCommands: 100 };
 /** Verification ends once encoding the live FSM pauses commands for longer than this. */

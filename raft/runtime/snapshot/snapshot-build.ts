@@ -2,6 +2,7 @@ import { onAbort } from '../../../internal/abort.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { wrapError } from '../../errors.ts';
+import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { Log } from '../../ports/log.ts';
 import type {
   OpenSnapshot,
@@ -51,6 +52,18 @@ export class StateEpoch {
   end(reason: Error): void {
     this.#controller.abort(reason);
   }
+}
+
+/** A snapshot of the FSM, and the last entry in it. */
+export interface CapturedState<Snapshot = FSMSnapshot> {
+  readonly index: number;
+  readonly term: number;
+  readonly snapshot: Snapshot;
+  readonly epoch: StateEpoch;
+  /** `epoch.appliedBytes` at the time of the capture. */
+  readonly appliedBytes: number;
+  /** How long the capture blocked commands from being applied. */
+  readonly blockedMs: number;
 }
 
 /** The last entry of a new snapshot, and the snapshot that it is built from. */

@@ -8,9 +8,9 @@ import {
 } from '../../../snapshot/inmem-snapshot-store.ts';
 import { ErrNothingNewToSnapshot, ErrRaftShutdown } from '../../errors.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
-import { type CapturedState, FsmLoop } from '../fsm/fsm-loop.ts';
+import { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
-import { StateEpoch } from './snapshot-build.ts';
+import { type CapturedState, StateEpoch } from './snapshot-build.ts';
 import { SnapshotLoop } from './snapshot-loop.ts';
 
 /** An FSM loop that returns a stubbed snapshot and applies no entries. */

@@ -18,13 +18,13 @@ import type { SnapshotFailure } from '../../node-status.ts';
 import type { ClosableReader } from '../../ports/snapshot.ts';
 import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import { type SnapshotBuilder, snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
-import type { CapturedState, FsmLoop } from '../fsm/fsm-loop.ts';
+import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { BuildVerifier, NOT_VERIFIED } from './build-verifier.ts';
 import { cancelSink, createSink } from './chunk-pump.ts';
 import type { FullSnapshots } from './full-snapshots.ts';
 import { persistInto } from './persist.ts';
-import { runBuild } from './snapshot-build.ts';
+import { type CapturedState, runBuild } from './snapshot-build.ts';
 import { configurationAt, findConfigurationAt } from './snapshot-configuration.ts';
 
 /** A warning is logged if taking a snapshot blocks commands for this long. */
