@@ -7,8 +7,9 @@ import { configurationProposal, trackEntries } from './membership/configuration-
 import { lastIndexOf, type NodeState } from './node-state.ts';
 
 /**
- * True when this node has no state, or only the term of a bootstrap that a crash interrupted. Any
- * node that has led or voted is beyond term 1. Go: `HasExistingState`.
+ * Returns true if this node has no state. Term 1 alone does not count, because a bootstrap that was
+ * interrupted by a crash leaves it behind. Any node that has led or voted is beyond term 1. Go:
+ * `HasExistingState`.
  */
 function hasNoState(node: NodeState): boolean {
   return node.currentTerm <= 1 && node.vote === null && lastIndexOf(node) === 0;

@@ -32,7 +32,7 @@ export type BlockingEffect =
   | { readonly kind: 'persistClusterID'; readonly clusterID: ClusterID }
   /** Saves the encoded list of the servers that were removed. */
   | { readonly kind: 'persistFormerMembers'; readonly list: readonly FormerMember[] }
-  /** Saves the index that a server with an empty log must reach before it may campaign. */
+  /** Saves the index that a server must reach before it may campaign, if it joined with no log. */
   | { readonly kind: 'persistCampaignIndex'; readonly index: number }
   /** Appends new entries to a follower's log. */
   | { readonly kind: 'append'; readonly entries: Log[] }
@@ -68,7 +68,7 @@ type HeartbeatFailure = Omit<FailedHeartbeatObservation, 'lastContact'> & {
   readonly lastContactMs: number;
 };
 
-/** An observation without its timestamps. */
+/** An observation as the core emits it. The runtime converts its times to wall-clock time. */
 export type Observed = Exclude<ObservationData, FailedHeartbeatObservation> | HeartbeatFailure;
 
 /** A vote or pre-vote request to send. */
@@ -197,7 +197,7 @@ const BLOCKING: Readonly<Record<BlockingEffect['kind'], true>> = {
   receiveSnapshot: true,
   storeRestore: true,
 };
-/** Every effect is looked up, and a set is faster than `in` with a variable key. */
+/** This lookup runs for every effect, and a set is faster than `in` with a variable key. */
 const BLOCKING_KINDS: ReadonlySet<string> = new Set(Object.keys(BLOCKING));
 
 /** Returns true if later effects in the list must wait for this one. */
@@ -224,7 +224,6 @@ export function combineAppends(waiting: Log[] | null, entries: readonly Log[]): 
 export class Effects {
   readonly list: Effect[] = [];
   readonly timers: TimerRequest[] = [];
-  /** Metric samples. */
   readonly metrics: CoreMetric[] = [];
 
   push(effect: Effect): void {
@@ -237,9 +236,9 @@ export class Effects {
   }
 
   /**
-   * Appends to a follower's log. Writing an entry earlier than its request needs is harmless, and
-   * each reply still waits for the write. A term change, vote or truncation starts a new write.
-   * Later requests may push onto `entries`.
+   * Appends to a follower's log. Consecutive appends share one write, unless a term change, vote or
+   * truncation comes between them. An entry may therefore be written early, which is harmless: each
+   * reply still waits for the write. Takes ownership of `entries`, and may add to that array.
    */
   append(entries: Log[]): void {
     const before = this.list.findLast(

@@ -27,8 +27,8 @@ export function recordLeaderContact(node: NodeState, nowMs: number): void {
 
 /**
  * Records whether a current-term heartbeat from the known leader announces a restore. The flag is
- * ignored without pre-vote: a follower that missed it would keep raising its term, while the others
- * refused to vote.
+ * ignored if pre-vote is disabled. Otherwise, a follower that missed it would keep raising its
+ * term, while the others refused to vote.
  */
 export function recordRestoreFlag(node: NodeState, heartbeat: AppendEntriesRequest): void {
   node.isLeaderRestoring = node.config.preVote && heartbeat.restoring === true;
@@ -43,7 +43,6 @@ export function recordRestoreFlag(node: NodeState, heartbeat: AppendEntriesReque
 export function recordCampaignIndex(node: NodeState, leaderCommit: number, out: Effects): void {
   if (node.terms.lastIndex > 0 || leaderCommit <= lastIndexOf(node)) return;
   if (leaderCommit <= node.campaignIndex) return;
-  // An empty server is joining a running cluster.
   setCampaignIndex(node, leaderCommit, out);
 }
 
@@ -55,7 +54,6 @@ export function recordCampaignIndex(node: NodeState, leaderCommit: number, out: 
 export function clearStaleCampaignIndex(node: NodeState, leaderCommit: number, out: Effects): void {
   if (lastIndexOf(node) >= node.campaignIndex || leaderCommit !== node.commitIndex) return;
   if (termOf(node, leaderCommit) !== node.currentTerm) return;
-  // An empty server may have heard from the leader of another cluster before its own.
   setCampaignIndex(node, 0, out);
 }
 
@@ -64,7 +62,7 @@ function setCampaignIndex(node: NodeState, index: number, out: Effects): void {
   out.push({ kind: 'persistCampaignIndex', index });
 }
 
-const NO_VOTE_IN_UNSTABLE =
+const NOT_A_VOTER_MESSAGE =
   'heartbeat timeout reached, not part of a stable configuration or a non-voter, ' +
   'not triggering a leader election';
 
@@ -85,13 +83,14 @@ export function reasonNotToCampaign(node: NodeState): string | null {
   if (latestIndex === committedIndex) {
     return 'not part of stable configuration, aborting election';
   }
-  return NO_VOTE_IN_UNSTABLE;
+  return NOT_A_VOTER_MESSAGE;
 }
 
 /**
- * Followers (§5.2): starts an election when the leader has been silent for a heartbeat timeout.
- * Contact does not reset the timer; if it fires early, it is set again, counted from the last
- * contact. So an election starts after one to two heartbeat timeouts; in Go it can take three.
+ * Starts an election when the leader has been silent for a heartbeat timeout (§5.2). Leader contact
+ * does not reset the timer. Instead, a timer that fires too soon after the last contact is set
+ * again for the remaining time. An election therefore starts after one to two heartbeat timeouts;
+ * in Go it can take three.
  */
 export function onHeartbeatTimeout(node: NodeState, now: Now, out: Effects): void {
   const { heartbeatTimeoutMs, electionTimeoutMaxMs } = node.config;
@@ -113,7 +112,7 @@ export function onHeartbeatTimeout(node: NodeState, now: Now, out: Effects): voi
   out.push({ kind: 'observe', data: { kind: 'HeartbeatTimeoutObservation' } });
   setLeader(node, '', '', out);
   const reason = reasonNotToCampaign(node);
-  if (reason === null || reason === NO_VOTE_IN_UNSTABLE) {
+  if (reason === null || reason === NOT_A_VOTER_MESSAGE) {
     out.recordMetric('raft.transition.heartbeat_timeout', 1);
   }
   if (reason !== null) {

@@ -53,8 +53,8 @@ interface TakenSnapshot {
   /** The log is durable up to this index. */
   readonly durableIndex: number;
   /**
-   * Entries from this index on take no more space than a snapshot, so they may be kept for
-   * followers.
+   * The lowest index that may be kept for lagging followers. It limits the size of the retained
+   * entries; see `LogSize.retainableFrom`.
    */
   readonly retainableFrom: number;
 }
@@ -106,7 +106,7 @@ export type MainInput =
       readonly change: ConfigurationChange;
       readonly requestID: RequestID;
     }
-  /** A server that is about to get a vote may have caught up, or has failed. */
+  /** Re-evaluates a server that is being added or promoted: it may have caught up or failed. */
   | { readonly kind: 'catchUp'; readonly catchUp: CatchUp }
   /** Re-evaluates a pending removal: a quorum may have replied, or it may have timed out. */
   | { readonly kind: 'decideRemoval'; readonly removal: Removal }
@@ -147,7 +147,9 @@ interface WithPeer {
 interface PeerResult<Reply> extends WithPeer {
   readonly round: number;
   readonly sentAtMs: number;
-  /** When this process read the outcome, which a pause can delay long after its arrival. */
+  /**
+   * When this process read the outcome. After a process pause, this can be long after it arrived.
+   */
   readonly receivedAtMs: number;
   readonly outcome: RPCOutcome<Reply>;
 }

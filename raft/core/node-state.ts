@@ -44,7 +44,9 @@ export interface CoreConfig {
 export interface Self {
   readonly id: ServerID;
   readonly address: ServerAddress;
-  /** The header of all its messages. Changes once, when the cluster ID becomes known. */
+  /**
+   * The header of every RPC that this node sends. Changes once, when the cluster ID becomes known.
+   */
   header: RPCHeader;
   readonly encodePeer: (id: ServerID, address: ServerAddress) => Uint8Array;
   readonly decodePeer: (bytes: Uint8Array) => ServerAddress;
@@ -61,7 +63,7 @@ export interface Configurations {
   latestIndex: number;
 }
 
-/** The state that start-up has read from disk. */
+/** The state that startup has read from disk. */
 export interface InitialState {
   readonly currentTerm: number;
   readonly vote: Vote | null;
@@ -94,7 +96,7 @@ export class NodeState {
   readonly terms: TermIndex;
   snapshotIndex: number;
   snapshotTerm: number;
-  /** '' if not known. */
+  /** The ID of this server's cluster, or '' if it is not known yet. */
   clusterID: ClusterID = '';
   proposedClusterID: ProposedClusterID | null;
   /** Persisted when the commit index advances; until then, changes can be rebuilt from the log. */
@@ -123,7 +125,9 @@ export class NodeState {
   configurations: Configurations;
   /** Last contact with a leader; undefined before the first. */
   lastContactMs: number | undefined;
-  /** A follower logs only once per term why it does not campaign. */
+  /**
+   * True once this follower has logged why it does not campaign, so that it logs this only once.
+   */
   warnedNoElection = false;
   /** The known leader's last heartbeat announced a restore, which may block its event loop. */
   isLeaderRestoring = false;
@@ -215,8 +219,8 @@ export function checkInvariants(node: NodeState): void {
   const { committedIndex, latestIndex } = node.configurations;
   const lastIndex = lastIndexOf(node);
   let violation: string | null = null;
-  // Negated, so that NaN is a violation, too. Only a user restore may be applied before it is
-  // committed; commands never are.
+  // The comparisons are negated so that NaN also counts as a violation. Only a user restore may be
+  // applied before it is committed; commands never are.
   if (!(lastApplied <= commitIndex || lastApplied <= snapshotIndex)) {
     violation = `applied index ${lastApplied} must not exceed commit index ${commitIndex}`;
   } else if (!(commitIndex <= lastIndex)) {

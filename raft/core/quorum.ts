@@ -13,7 +13,7 @@ export function quorumSize(configuration: Configuration): number {
 /**
  * Returns the highest value, such as a log index, that a quorum has reached; 0 without voters.
  *
- * @param reached one number for each voter
+ * @param reached the value that each voter has reached
  */
 export function reachedByQuorum(reached: readonly number[]): number {
   const majority = majorityOf(reached.length);

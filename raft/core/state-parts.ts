@@ -56,12 +56,13 @@ export class Candidacy {
   /** The votes received in this phase. */
   tally: Tally;
   /**
-   * The election timeout its timer was based on, in milliseconds; the config may have changed
+   * The configured election timeout when the timer was set. The config may have been reloaded
    * since.
    */
   electionTimeoutMs: number;
   /**
-   * Replies after this time are ignored: this server was paused, and another may be leader by now.
+   * When the election times out. Later replies are ignored, because this server may have been
+   * paused while another became leader.
    */
   deadlineMs = Number.POSITIVE_INFINITY;
 
@@ -119,7 +120,7 @@ export class PendingReads {
     this.#deferred.push(requestID);
   }
 
-  /** Delays all reads again: the state was replaced by a restore that is not committed yet. */
+  /** Defers all pending reads, because an uncommitted restore has replaced the state. */
   deferAll(): void {
     for (const { requestID, readIndex } of this.#reads) {
       if (readIndex !== undefined) this.defer(requestID);
@@ -200,7 +201,9 @@ export class Progress {
   matchIndex = 0;
   /** The round at which `matchIndex` last advanced. Replies to later rounds must reflect it. */
   matchRound = 0;
-  /** The last snapshot that was sent includes at least all entries up to this index. */
+  /**
+   * The index of the last snapshot requested for this follower. The runtime may send a newer one.
+   */
   snapshotIndex = 0;
   /** Requests without a reply yet. */
   inFlight = 0;
@@ -218,7 +221,10 @@ export class Progress {
   mustSend = true;
   /** The transport supports several requests in flight. */
   canPipeline = true;
-  /** Send time of the newest request that was answered: stale replies cannot renew a lease. */
+  /**
+   * When the follower last replied, but at most one lease timeout after the request was sent, so
+   * that a stale reply cannot renew the lease.
+   */
   lastContactMs: number;
   /** True if the follower's last AppendEntries or heartbeat reply carried this cluster's ID. */
   hasClusterID = false;
@@ -229,7 +235,7 @@ export class Progress {
    * log (`membership/new-server.ts`). Its replies do not count towards a quorum.
    */
   joining: 'verifying' | 'catching-up' | null = null;
-  /** The server was removed: it gets entries only up to this index, which include its removal. */
+  /** The last entry to send to a removed server, so that it learns of its removal. */
   lastIndexToSend = Number.MAX_SAFE_INTEGER;
   /** True when replication to this server has ended. */
   hasEnded = false;
@@ -270,8 +276,8 @@ export interface CatchUp {
    */
   readonly peer: Progress;
   /**
-   * For a voter that changes its address: the index it has acknowledged, which its log must still
-   * reach.
+   * The match index of a voter that is changing its address, or null for any other server. The log
+   * at the new address must reach this index.
    */
   readonly acknowledged: number | null;
   /** A pass ends when the server has all entries that were committed at its start. */
@@ -284,7 +290,7 @@ export interface CatchUp {
   lastError: Error | null;
   /** Why the server cannot be added; the main loop then ends the attempt. */
   failure: RaftError | null;
-  /** The main loop was notified, and has not handled it yet. */
+  /** True while a `catchUp` input for this server is queued on the main loop. */
   reported: boolean;
 }
 
@@ -302,7 +308,7 @@ export interface Transfer {
   readonly requestID: RequestID;
   readonly id: ServerID;
   readonly address: ServerAddress;
-  /** Servers that failed to take over; null if the caller named the target. */
+  /** Earlier targets that failed to take over, or null if the caller chose the target. */
   readonly tried: readonly ServerID[] | null;
   /** 'catching-up' until the target has every entry and is sent TimeoutNow. */
   phase: 'catching-up' | 'timeout-now-sent';
@@ -313,7 +319,7 @@ export interface Transfer {
 /** A user's snapshot that is replacing the state of the whole cluster. */
 export interface UserRestore {
   readonly requestID: RequestID;
-  /** The index it skips: no log will ever have an entry there. */
+  /** The index that the restore skips. No log will ever have an entry at this index. */
   readonly index: number;
   /** The FSM is being restored, which cannot be undone. */
   isStoring: boolean;
@@ -326,7 +332,10 @@ export interface UserRestore {
 
 /** The period after a restore in which the leader does not check its lease. */
 export interface RestoreGrace {
-  /** The no-op that follows the restore. The period ends one lease after it commits. */
+  /**
+   * The index of the no-op that follows the restore. The grace period ends at most one lease
+   * timeout after that entry commits.
+   */
   readonly noopIndex: number;
   deadlineMs: number;
 }

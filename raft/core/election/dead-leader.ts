@@ -48,7 +48,7 @@ export function onDeadLeaderTimeout(node: NodeState, now: Now, out: Effects): vo
     return;
   }
   const leader = serverOf(node.configurations.latest, id);
-  // An address outside the configuration is never dialled: any server can claim one.
+  // Dial only addresses from the configuration, because a sender can claim any address.
   if (leader === undefined || !isSilent(node, now)) return;
   out.push({ kind: 'dialLeader', term, to: { id, address: node.addresses.of(leader) } });
 }
@@ -79,9 +79,9 @@ export const onLeaderRefuses: Handler<'leaderRefuses'> = (node, { term }, now, o
 };
 
 /**
- * Returns true if there has been no leader contact since the leader was declared dead. The finding
- * expires after a heartbeat timeout, because this process may have been paused while the cluster
- * made progress.
+ * Returns true if there has been no leader contact since the leader was declared dead. That
+ * declaration expires after a heartbeat timeout, because this process may have been paused while
+ * the cluster made progress.
  */
 function isStillDead(node: NodeState, dead: DeadLeader, now: Now): boolean {
   if (node.role !== RaftState.Follower || node.currentTerm !== dead.term) return false;

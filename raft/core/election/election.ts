@@ -56,7 +56,7 @@ export function campaign(
   else startPreVote(node, candidacy, now, out);
 }
 
-/** The election timed out: starts a new one, with new pre-votes. */
+/** Starts a new election after a timeout, beginning with pre-votes if they are enabled. */
 export function onElectionTimeout(node: NodeState, now: Now, out: Effects): void {
   if (node.role !== RaftState.Candidate) return;
   node.logger.warn({}, 'Election timeout reached, restarting election');

@@ -127,7 +127,8 @@ export function maybeSendTimeoutNow(
   if (transfer.phase !== 'catching-up' || peer.matchIndex < lastIndexOf(node)) return;
   if (round <= transfer.round) return;
   transfer.phase = 'timeout-now-sent';
-  // Go does not wait for that reply, so it must not use up the time allowed for TimeoutNow.
+  // Restart the timeout. Go does not wait for the target's reply before it sends TimeoutNow, so
+  // that wait must not use up the time allowed for TimeoutNow.
   out.setTimer('transfer', node.config.electionTimeoutMs);
   const { id } = transfer;
   out.push({ kind: 'sendTimeoutNow', transfer, id, address: node.addresses.of(transfer) });
@@ -146,7 +147,7 @@ export const onTimeoutNowReply: Handler<'timeoutNowReply'> = (node, input, now, 
   onTargetFailed(node, transfer, now, out, new RaftError('ERR_LEADERSHIP_TRANSFER_FAILED', text));
 };
 
-/** The transfer timed out: this node stays leader. */
+/** Fails a transfer that has timed out. This node remains the leader. */
 export function onTransferTimeout(node: NodeState, out: Effects): void {
   if (node.leadership?.transfer == null) return;
   finishTransfer(

@@ -67,8 +67,9 @@ export const onLeaseTimeout: PeerHandler<'leaseTimer'> = (node, timer, out) => {
 };
 
 /**
- * Ends the grace period of a restore one lease after its no-op commits. It cannot end at once,
- * because the reply that caused the commit may be too old to renew the lease.
+ * Once the no-op that follows a restore is committed, shortens the grace period to one lease
+ * timeout. The period cannot end immediately, because the reply that caused the commit may be too
+ * old to renew the lease.
  */
 export function shortenRestoreGrace(node: NodeState, leadership: Leadership, now: Now): void {
   const { restoreGrace: grace } = leadership;

@@ -11,7 +11,7 @@ import type { RequestID, Vote } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
 import { senderOf } from '../validate/sender-identity.ts';
 
-/** The last entry of a candidate. */
+/** The index and term of a candidate's last log entry. */
 export type CandidateLogEnd = Pick<RequestVoteRequest, 'lastLogIndex' | 'lastLogTerm'>;
 
 /** The sender of a vote request. */
@@ -74,7 +74,10 @@ export function isUpToDate(
   return true;
 }
 
-/** Figure 2, step 2: at most one vote in a term, and only for a log that is up to date. */
+/**
+ * Grants at most one vote per term, and only if the candidate's log is up to date (figure 2, step
+ * 2).
+ */
 function tryGrantVote(node: NodeState, candidate: Candidate, now: Now, out: Effects): boolean {
   const { request, id, encoded, address } = candidate;
   if (node.vote !== null && node.vote.term === request.term) {

@@ -22,8 +22,8 @@ function reasonNotToTakeOver(node: NodeState, request: TimeoutNowRequest, now: N
   const leader = { id: node.leaderID, address: node.leaderAddress };
   if (leader.address === '') return 'this server has no known leader';
   // Legacy Go servers send neither an ID nor an address.
-  const isNamed = sender.id !== '' || sender.address !== '';
-  if (isNamed && !isSameServer(sender, leader)) {
+  const hasIdentity = sender.id !== '' || sender.address !== '';
+  if (hasIdentity && !isSameServer(sender, leader)) {
     return `the leader is ${leader.id} at ${leader.address}, not ${sender.id} at ${sender.address}`;
   }
   const { lastContactMs = now.ms, config } = node;
@@ -36,11 +36,10 @@ function reasonNotToTakeOver(node: NodeState, request: TimeoutNowRequest, now: N
     : null;
 }
 
-/** TimeoutNow receiver: starts an election without pre-votes. */
+/** Handles TimeoutNow by starting an election without pre-votes. */
 export const onTimeoutNow: Handler<'timeoutNow'> = (node, { request, requestID }, now, out) => {
   const reason = reasonNotToTakeOver(node, request, now);
   if (reason !== null) {
-    // The request is stale.
     const error = new RaftError(
       'ERR_LEADERSHIP_TRANSFER_FAILED',
       `refused to start an election: ${reason}`,

@@ -101,8 +101,8 @@ export function saveFormerMembers({ formerMembers }: NodeState, out: Effects): v
 }
 
 /**
- * Returns whether a configuration committed after index `before` removed or demoted this leader, or
- * null if neither. A demoted server is still a member and continues as a follower.
+ * Returns 'removed' or 'demoted' if a configuration committed after index `before` did that to this
+ * leader, and null otherwise. A demoted server is still a member and continues as a follower.
  */
 export function ownSuffrageChange(node: NodeState, before: number): 'removed' | 'demoted' | null {
   const { committed, committedIndex, latestIndex } = node.configurations;

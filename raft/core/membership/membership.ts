@@ -33,9 +33,10 @@ import {
 import { needsQuorumCheck, removalQuorumError, startQuorumCheck } from './removal.ts';
 
 /**
- * True when the next configuration change may start: the previous one is committed, an entry of
- * this term is committed (the fix for the thesis' single-server changes), and no restore, no
- * removal and no other new nonvoter is in progress. Other changes wait in a queue.
+ * Returns true if the next configuration change may start; until then, it waits in a queue. The
+ * previous change must be committed, and so must an entry of this term (this fixes a known bug in
+ * the thesis's single-server changes). No restore or removal may be in progress, and no nonvoter
+ * may be joining, apart from the one in `own`.
  */
 export function acceptsConfigurationChange(node: NodeState, own?: CatchUp): boolean {
   const { leadership, configurations } = node;
@@ -107,8 +108,8 @@ export const onDecideRemoval: Handler<'decideRemoval'> = (node, { removal }, now
 };
 
 /**
- * True for a leader that was removed and is about to shut down: a change that adds it again would
- * be lost.
+ * Returns true if this leader was removed and is about to shut down. A change that adds it again
+ * would be lost.
  */
 function isRemoved({ config, configurations, self }: NodeState): boolean {
   return config.shutdownOnRemove && !inConfiguration(configurations.latest, self.id);
@@ -240,7 +241,10 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
   }
 }
 
-/** Records a removed server's highest committed index, which only the leader knows. */
+/**
+ * Records a removed server as a former member, with the highest committed index that it has stored.
+ * Only the leader knows that index.
+ */
 function recordFormerMember(node: NodeState, peer: Progress): void {
   const { id, address } = peer.server;
   const held = peer.matchIndex === 0 ? null : Math.min(peer.matchIndex, node.commitIndex);

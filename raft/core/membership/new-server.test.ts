@@ -107,7 +107,11 @@ describe('a new voter', () => {
 
   it.each([
     ['a newer term', { term: 9 }, /term of at most 2, got 9: the server may belong/],
-    ['more entries than the cluster', { term: 2, lastLog: 50 }, /up to 2 at most, .* up to 50/],
+    [
+      'more entries than the cluster',
+      { term: 2, lastLog: 50 },
+      /ends at entry 50, past the leader's last entry 2/,
+    ],
   ])('is rejected if it has %s, without deposing the leader', (_what, replyFields, text) => {
     const node = establishedLeader();
     const probe = add(node, 'd');
@@ -149,7 +153,7 @@ describe('a new voter', () => {
     const refused = appendReplied(node, request, no);
     expect(kindsOf(refused)).toEqual(['post']);
     const out = runMainLoop(node, refused);
-    expect(out.list.at(-1)).toEqual(failure(/this cluster's entry 2, found a conflicting entry/));
+    expect(out.list.at(-1)).toEqual(failure(/its entry 2 conflicts with the leader's/));
   });
 
   it('is rejected with the last transport error if it never replies', () => {

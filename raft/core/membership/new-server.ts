@@ -23,7 +23,10 @@ const RESET_HINT = `Run "${QUORATE} reset DIR" on that server`;
 
 /** The number of passes in which a new server must catch up. The thesis calls them rounds. */
 const MAX_PASSES = 10;
-/** The limit on both consecutive election timeouts without a reply and failed log requests. */
+/**
+ * A catch-up fails after this many consecutive election timeouts without a reply, or this many
+ * consecutive failed log requests.
+ */
 const MAX_FAILURES = 10;
 
 type NewServerReply = Extract<PeerInput, { readonly outcome: unknown }>;
@@ -166,14 +169,14 @@ function joinRejectionReason(
     // A leader that was deposed, and removed while it was down, may have the longer log.
     if (lastLog > lastIndexOf(node) && !mayHaveOwnEntries) {
       return foreignDataReason(
-        `entries up to ${lastIndexOf(node)} at most, found entries up to ${lastLog}`,
+        `its log ends at entry ${lastLog}, past the leader's last entry ${lastIndexOf(node)}`,
       );
     }
     return former === undefined ? unknownDataReason(input, lastLog) : null;
   }
   if (input.kind !== 'appendReply' || reply.success || !reply.noRetryBackoff) return null;
   if (lastLog < input.prevIndex || mayHaveOwnEntries) return null;
-  return foreignDataReason(`this cluster's entry ${input.prevIndex}, found a conflicting entry`);
+  return foreignDataReason(`its entry ${input.prevIndex} conflicts with the leader's`);
 }
 
 /** Returns the former member that sent this reply, if any. */
@@ -198,9 +201,10 @@ function dataLossReason(acknowledged: number, reply: Reply): string | null {
 }
 
 /**
- * Checks a server when either side has no cluster ID. Equal indexes and terms prove nothing, since
- * separately bootstrapped clusters have them too. A server that was never a member is accepted only
- * if it is empty, or has the entries that this leader sent it in an earlier attempt.
+ * Checks a joining server's data when it or the leader has no cluster ID. Equal indexes and terms
+ * prove nothing, since separately bootstrapped clusters have them too. A server that was never a
+ * member is accepted only if it is empty, or has the entries that this leader sent it in an earlier
+ * attempt.
  */
 function unknownDataReason({ peer }: NewServerReply, lastLog: number): string | null {
   const held = peer.leadership.abortedCatchUps.get(peer.server.id);
@@ -212,8 +216,8 @@ function unknownDataReason({ peer }: NewServerReply, lastLog: number): string | 
   );
 }
 
-function foreignDataReason(what: string): string {
-  return `expected ${what}: its data does not belong to this cluster. ${RESET_HINT}`;
+function foreignDataReason(evidence: string): string {
+  return `${evidence}, so its data does not belong to this cluster. ${RESET_HINT}`;
 }
 
 /**
@@ -240,7 +244,7 @@ export function checkCatchUpReply(
   return false;
 }
 
-/** Runs after replication has handled the reply: the server may have caught up. */
+/** Advances a catch-up after the replication handlers have processed the server's reply. */
 export function advanceCatchUp(
   node: NodeState,
   catchUp: CatchUp,
@@ -266,8 +270,10 @@ export function advanceCatchUp(
 
 /** Returns the remedy to suggest for an unresponsive server. */
 function noResponseHint({ lastError }: CatchUp): string {
-  const isOpen = hasCode(lastError, 'ERR_CONNECTION_LOST');
-  return isOpen ? 'Check its logs to see why it closed the connection' : 'Start the server first';
+  const wasClosed = hasCode(lastError, 'ERR_CONNECTION_LOST');
+  return wasClosed
+    ? 'Check its logs to see why it closed the connection'
+    : 'Start the server first';
 }
 
 /**
@@ -303,7 +309,7 @@ export function hasCaughtUp(node: NodeState, catchUp: CatchUp, now: Now): boolea
   const { electionTimeoutMs, leaderLeaseTimeoutMs } = node.config;
   if (isNonvoter(catchUp)) return catchUp.failure === null;
   if (catchUp.failure !== null || peer.matchIndex < catchUp.passEnd) return false;
-  // From now on the leader needs its replies to keep the lease.
+  // Require a recent reply: once this server is a voter, the leader's lease may depend on it.
   if (now.ms - peer.lastContactMs > leaderLeaseTimeoutMs) return false;
   const tookMs = now.ms - catchUp.passStartedMs;
   if (catchUp.acknowledged === null) catchUp.passEnd = node.commitIndex;

@@ -17,7 +17,10 @@ export const onVerify: Handler<'verify'> = (node, { requestID }, _now, out) => {
   else confirmLeadership(node, leadership, { requestID, readIndex: undefined }, out);
 };
 
-/** True when a read can see only committed state. */
+/**
+ * Returns true once an entry of this term is committed, along with any user restore. Until then, a
+ * read could miss committed entries or see uncommitted state.
+ */
 function mayRead(node: NodeState, leadership: Leadership): boolean {
   return node.commitIndex >= Math.max(leadership.commitment.startIndex, node.snapshotIndex);
 }

@@ -46,7 +46,8 @@ export const onAppendEntries: Handler<'appendEntries'> = (
 
   const lastNew = request.prevLogEntry + (request.entries?.length ?? 0);
   out.push({ kind: 'awaitDurable', index: Math.min(lastNew, node.terms.lastIndex) });
-  // Figure 2, step 5: later entries in our log may still conflict with the leader's.
+  // Figure 2, step 5: commit only up to the last entry of this request, because later entries in
+  // our log may still conflict with the leader's.
   const commitIndex = Math.min(request.leaderCommitIndex, lastNew);
   applyCommitted(node, commitIndex, out);
   clearStaleCampaignIndex(node, request.leaderCommitIndex, out);

@@ -2,8 +2,8 @@ import { type Configuration, type ServerID, votersOf } from '../../configuration
 import { reachedByQuorum } from '../quorum.ts';
 
 /**
- * The commit rule (§5.3, §5.4.2): an entry is committed once a majority of voters have it on disk,
- * and only through an entry of the leader's own term. There is one object per leadership. Go:
+ * Tracks the commit index for one leadership (§5.3, §5.4.2). An entry of the leader's own term is
+ * committed once a majority of voters have it on disk, which also commits all earlier entries. Go:
  * `commitment`.
  */
 export class Commitment {
@@ -23,7 +23,7 @@ export class Commitment {
     for (const { id } of votersOf(configuration)) this.#matchIndexes.set(id, 0);
   }
 
-  /** The highest index known to be committed; 0 until this leadership committed something. */
+  /** The highest index known to be committed, or 0 until this leader has committed an entry. */
   get commitIndex(): number {
     return this.#commitIndex;
   }

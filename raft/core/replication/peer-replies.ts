@@ -128,7 +128,7 @@ function onAppendAccepted(node: NodeState, sent: InputOf<'appendReply'>, out: Ef
   peer.failures = 0;
   confirmByReplication(node, peer, sent.round, out);
   if (peer.state === 'probe') peer.state = 'pipeline';
-  // A server that is about to join may have every entry already, so nothing was sent.
+  // For a joining server, an empty request counts too, because it may already have every entry.
   if (sent.count > 0 || peer.joining !== null) {
     advanceMatchIndex(peer, sent.prevIndex + sent.count, out);
   }
@@ -136,8 +136,9 @@ function onAppendAccepted(node: NodeState, sent: InputOf<'appendReply'>, out: Ef
 }
 
 /**
- * Counts accepted entries or a snapshot as a confirmation of leadership, except during a restore.
- * Its quorum check must prove that a majority has seen the flag, which only heartbeats carry.
+ * Counts accepted entries or a snapshot as a confirmation of leadership, except during a restore. A
+ * restore's quorum check must prove that a majority has seen the `restoring` flag, which only
+ * heartbeats carry.
  */
 function confirmByReplication(node: NodeState, peer: Progress, round: number, out: Effects): void {
   if (!peer.leadership.announcesRestore) confirmRound(node, peer, round, out);
@@ -193,7 +194,8 @@ export const onSnapshotReply: PeerHandler<'snapshotReply'> = (node, sent, out) =
   peer.state = 'probe';
   if (reply === undefined) {
     node.logger.error({ peer: formatPeer(peer.server), error }, 'failed to send snapshot to');
-    // The follower may have received it, or may still restore it: check before sending it again.
+    // The follower may have installed the snapshot anyway, or may still be restoring it. Probe its
+    // log before sending the snapshot again.
     peer.nextIndex = Math.max(peer.nextIndex, sent.index + 1);
     peer.sendIndex = peer.nextIndex;
     backOff(peer, out);

@@ -35,7 +35,7 @@ export function sendCommitIndex(node: NodeState, leadership: Leadership, out: Ef
   for (const peer of leadership.peers.values()) sendNow(node, peer, out);
 }
 
-/** Sends a request even if it contains no entries, as soon as one may be sent. */
+/** Sends a request as soon as flow control allows, even if it contains no entries. */
 export function sendNow(node: NodeState, peer: Progress, out: Effects): void {
   peer.mustSend = true;
   replicate(node, peer, out);
@@ -155,14 +155,14 @@ export function resetBackoff(node: NodeState, peer: Progress, out: Effects): voi
   onReplicationTimer(node, peer, 'retry', out);
 }
 
-/** A request with `count` entries was given to the transport. */
+/** Records that a request with `count` entries was passed to the transport. */
 export const onAppendSent: PeerHandler<'appendSent'> = (_node, { peer, epoch, count }) => {
   if (peer.epoch !== epoch) return;
   peer.inFlight += 1;
   peer.sendIndex += count;
 };
 
-/** The transport can take another request. */
+/** Continues replication once the transport can accept another request. */
 export const onSenderReady: PeerHandler<'senderReady'> = (node, { peer, epoch }, out) => {
   if (peer.epoch !== epoch) return;
   peer.sending = false;
@@ -179,7 +179,7 @@ export const onEntriesUnavailable: PeerHandler<'entriesUnavailable'> = (
   sendSnapshot(node, peer, out);
 };
 
-/** The request could not be sent; the sender has logged why. */
+/** Backs off after a request could not be sent. The runtime has already logged the error. */
 export const onSendFailed: PeerHandler<'sendFailed'> = (_node, { peer, epoch }, out) => {
   if (peer.epoch !== epoch) return;
   returnToProbe(peer, out);

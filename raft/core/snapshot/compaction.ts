@@ -17,18 +17,20 @@ function neededByFollowers(node: NodeState, now: Now): number {
     if (peer.state === 'snapshot') {
       first = Math.min(first, peer.snapshotIndex);
     } else if (now.ms - peer.lastContactMs <= node.config.electionTimeoutMs) {
-      const lacks = node.terms.termAt(peer.nextIndex) !== undefined;
-      if (lacks) first = Math.min(first, peer.nextIndex - 1);
+      const isInLog = node.terms.termAt(peer.nextIndex) !== undefined;
+      if (isInLog) first = Math.min(first, peer.nextIndex - 1);
     }
   }
   return first;
 }
 
 /**
- * Compacts the log after a local snapshot. Keeps the last `trailingLogs` entries, entries not on
- * disk yet, and on a leader the entries followers need, as long as they take no more space than a
- * snapshot. Ignores a snapshot that finishes after a newer one was installed (upstream #248 still
- * moves the index back). The newer one may end at a lower index, in a later term, if the leader has
+ * Compacts the log after a local snapshot. Keeps the last `trailingLogs` entries and any that are
+ * not durable yet. A leader also keeps the entries that its followers need, back to
+ * `retainableFrom`.
+ *
+ * Ignores a snapshot that finishes after a newer one was installed (upstream #248 still moves the
+ * index back). The newer snapshot can have a later term but a lower index, if the leader has
  * replaced a user restore that was never committed. Go: `compactLogs`.
  */
 export const onSnapshotTaken: Handler<'snapshotTaken'> = (node, taken, now, out) => {
@@ -51,7 +53,7 @@ export const onSnapshotTaken: Handler<'snapshotTaken'> = (node, taken, now, out)
   out.push({ kind: 'compactLog', upTo });
 };
 
-/** The metadata of a new snapshot: the committed configuration and the cluster ID. */
+/** Replies with the metadata for a new snapshot: the committed configuration and the cluster ID. */
 export const onSnapshotConfiguration: Handler<'snapshotConfiguration'> = (
   node,
   input,

@@ -44,7 +44,7 @@ function decodeSnapshotConfiguration(
 }
 
 /**
- * InstallSnapshot receiver (§7, figure 13). The main loop handles nothing else until the reply: no
+ * Handles InstallSnapshot (§7, figure 13). The main loop handles nothing else until the reply: no
  * entry may be appended to a log that is about to be replaced.
  */
 export const onInstallSnapshot: Handler<'installSnapshot'> = (
@@ -112,8 +112,8 @@ export const onSnapshotReceived: Handler<'snapshotReceived'> = (node, { error },
 
 /**
  * Keeps the entries after the snapshot if the log contains the snapshot's last entry with the same
- * term. Otherwise deletes the whole log, which would make this server reject the leader's entries
- * forever (upstream #697).
+ * term. Otherwise deletes the whole log, because keeping it would make this server reject the
+ * leader's entries forever (upstream #697).
  */
 function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effects): void {
   const { index, term, configuration, configurationIndex, clusterID, requestID } = installation;
@@ -140,7 +140,6 @@ function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effe
   if (keepsSuffix) {
     compactUpTo(node, index, out);
   } else {
-    // The log conflicts with the snapshot.
     dropLog(node, out);
     node.commitIndex = index;
   }

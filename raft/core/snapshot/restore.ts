@@ -66,7 +66,9 @@ export function acceptsEntries(node: NodeState): boolean {
   return node.leadership === null || node.leadership.restore === null;
 }
 
-/** Cancels the restore, if there is one; nothing has changed yet. */
+/**
+ * Cancels any restore in progress. It has not changed the state yet, so there is nothing to undo.
+ */
 export function abandonRestore(leadership: Leadership, error: Error, out: Effects): void {
   const { restore } = leadership;
   if (restore === null) return;

@@ -19,8 +19,9 @@ function hexDigits(random: Random): string {
 
 /**
  * Returns the payload for a new leader's no-op: a new cluster ID if the cluster has none. Only a
- * leader has all committed entries, so only it can tell that no ID was proposed. Bootstrap cannot
- * generate the ID, because several servers may be bootstrapped with the same configuration.
+ * leader is sure to have all committed entries, so only a leader can tell that no ID was proposed.
+ * Bootstrap cannot generate the ID, because several servers may be bootstrapped with the same
+ * configuration.
  */
 export function firstNoopData(node: NodeState): Uint8Array | null {
   const isWholeLog = node.terms.firstIndex === 1 && node.snapshotIndex === 0;

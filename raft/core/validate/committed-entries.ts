@@ -90,7 +90,10 @@ function snapshotConflict(node: NodeState, request: InstallSnapshotRequest): Raf
   );
 }
 
-/** Committed entries are never deleted; {@link historyConflictError} rejects such requests earlier. */
+/**
+ * Asserts that truncating at `from` deletes no committed entry. {@link historyConflictError} has
+ * already rejected any request that would.
+ */
 export function assertCanTruncate(node: NodeState, from: number): void {
   const protectedIndex = lastProtectedIndex(node);
   assert(

@@ -27,7 +27,8 @@ export interface FormerMember {
   /** The index of the configuration entry that removed the server. */
   readonly removedAt: number;
   /**
-   * The highest committed index the server had at its removal; null if no quorate leader knew it.
+   * The highest committed index that the server had stored at its removal. Null if that is unknown,
+   * for example because the server was down or a Go leader removed it.
    */
   readonly held: number | null;
 }

@@ -34,11 +34,10 @@ export function comparisonStart(node: NodeState, request: AppendEntriesRequest):
     node.comparedLeader = id;
     return null;
   }
-  // The leader is unknown here, and its log may be another cluster's.
   return Math.max(previous - ENTRIES_TO_COMPARE, node.terms.firstIndex - 1);
 }
 
-/** First and last index of the entries in a request that this server must compare with its own. */
+/** Returns the range of a request's entries that this server must compare with its own, or null. */
 export function entriesToCompare(
   node: NodeState,
   request: AppendEntriesRequest,
@@ -64,7 +63,6 @@ export function compareEntries(
   for (const own of ours) {
     const sent = request.entries?.[own.index - firstIndex];
     if (sent === undefined || sent.term !== own.term || isSameEntry(sent, own)) continue;
-    // The logs belong to different clusters.
     const { self } = node;
     const { id, address } = senderOf(self, request);
     const error = new RaftError(
@@ -81,7 +79,10 @@ export function compareEntries(
   return null;
 }
 
-/** Ignores extensions, which old Go versions drop, and the time, which some stores round. */
+/**
+ * Compares type and data only: old Go versions drop `extensions`, and some stores round
+ * `appendedAt`.
+ */
 function isSameEntry(one: Log, other: Log): boolean {
   const none = new Uint8Array();
   return one.type === other.type && bytesEqual(one.data ?? none, other.data ?? none);

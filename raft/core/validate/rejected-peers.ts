@@ -2,7 +2,10 @@ import { MAX_NAME_BYTES } from '../../arguments.ts';
 import { REJECTION_WINDOW_MS, type RejectedPeer } from '../../node-status.ts';
 import type { PeerName } from '../../ports/transport.ts';
 
-/** Bounds memory, because anyone who can reach the port can forge sender IDs. */
+/**
+ * The maximum number of records. A limit is needed because anyone who can reach the port can forge
+ * sender IDs.
+ */
 const MAX_PEERS = 16;
 
 /** The senders of recently rejected requests. Used only for diagnostics. */

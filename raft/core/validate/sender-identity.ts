@@ -47,7 +47,7 @@ function isFromAnotherCluster(node: NodeState, { clusterID }: RPCHeader): boolea
   return !!clusterID && node.clusterID !== '' && utf8ToString(clusterID) !== node.clusterID;
 }
 
-/** True when a message certainly comes from this cluster: both sides know its ID. */
+/** Returns true only if this server knows its cluster ID and the message carries the same one. */
 export function isFromThisCluster(node: NodeState, message: WithRPCHeader): boolean {
   const { clusterID = null } = message.getRPCHeader();
   return node.clusterID !== '' && utf8ToString(clusterID) === node.clusterID;
@@ -201,7 +201,6 @@ function implausibleTermError(
   const limit = node.currentTerm + MAX_TERM_INCREASE;
   const isEmpty = node.terms.lastIndex === 0 && node.snapshotIndex === 0;
   if (term <= limit || isEmpty) return null;
-  // The term is corrupt or forged.
   const error = new RaftError(
     'ERR_INVALID_TERM',
     `term ${term} from "${from}" is implausibly high (limit ${limit}): the sender has corrupt ` +

@@ -10,7 +10,7 @@ import { senderOf } from './sender-identity.ts';
  * Returns an error if the sender is a second leader in the current term (§5.2), or null. This can
  * happen when a wrong address connects two clusters, or when a restored disk has lost a vote. The
  * two leaders' entries can share an index and term but differ in data, so a log must accept only
- * one leader. The first wins, unless only the second is a member.
+ * one leader. The first leader is kept, unless it is not a member and the second one is.
  */
 export function secondLeaderError(
   node: NodeState,
@@ -26,7 +26,6 @@ export function secondLeaderError(
     if (id === '' || known.id === '' || id === known.id) return null;
     if (!inConfiguration(latest, known.id) && inConfiguration(latest, id)) return null;
   }
-  // Two leaders in one term.
   const { address } = senderOf(node.self, request);
   node.limitedLogger.error(
     'term leader',

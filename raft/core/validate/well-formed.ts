@@ -53,7 +53,7 @@ export function malformedSnapshotError(request: InstallSnapshotRequest): RaftErr
     lastLogTerm <= term &&
     configurationIndex <= lastLogIndex &&
     lastLogIndex > 0 &&
-    // Leaves half of all indexes for later entries.
+    // Half of the safe integer range must remain available for later entries.
     lastLogIndex <= 2 ** 52 &&
     size >= 0;
   if (isValid) return null;
