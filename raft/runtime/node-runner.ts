@@ -199,7 +199,9 @@ export class NodeRunner implements NodeContext {
     return this.#leaderLostMs;
   }
 
-  /** Why this node failed or, if it has not, why the previous run on this store did. */
+  /**
+   * This node's failure or, if it has not failed, the failure of the previous run on this store.
+   */
   get failure(): NodeFailure | null {
     return this.#failure;
   }

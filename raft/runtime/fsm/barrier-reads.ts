@@ -11,7 +11,7 @@ export type StateParts = AsyncIterable<StateItem | Uint8Array>;
 
 /** Reads the FSM's state as of a specific barrier entry. */
 export interface BarrierReader {
-  /** The `extensions` of that barrier. */
+  /** The `extensions` value that identifies the barrier entry. */
   readonly mark: Uint8Array;
   /**
    * Called once, and must not reject. The FSM keeps applying entries concurrently.

@@ -65,7 +65,7 @@ describe('FsmLoop.applyUpTo', () => {
   it('throws if the index is already enqueued', () => {
     const { loop } = setUp({ count: 10 });
     loop.applyUpTo(5);
-    expect(() => loop.applyUpTo(5)).toThrow('enqueued up to 5 already');
+    expect(() => loop.applyUpTo(5)).toThrow('expected an index above 5, got 5');
   });
 
   // Covers S1

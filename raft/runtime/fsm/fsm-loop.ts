@@ -62,7 +62,7 @@ interface IndexWaiter {
 class IndexWaiters {
   readonly #waiters = new Set<IndexWaiter>();
 
-  /** @param caller its waiter is removed on cancellation, as `index` may not be reached for days */
+  /** @param caller removes the waiter when it settles, since `index` may not be reached for days */
   until(index: number, caller?: Abortable): Promise<void> {
     return new Promise((wake, fail) => {
       const waiter = { index, wake, fail };
@@ -107,7 +107,7 @@ export class FsmLoop {
   #finished: number;
   /** Entries up to this index were known to be committed at startup. */
   readonly #replayedTo: number;
-  /** The last entry that a snapshot would contain; 0 until this process applied one. */
+  /** The last entry that a snapshot would contain, or 0 until this process has applied one. */
   #lastIndex = 0;
   #lastTerm = 0;
   /** The term of the last entry that this process applied, whatever its type; 0 before the first. */
@@ -160,7 +160,7 @@ export class FsmLoop {
   }
 
   /** False if the FSM receives only commands. */
-  get #seesConfigurations(): boolean {
+  get #receivesConfigurations(): boolean {
     return isBatchingFSM(this.#fsm) || isConfigurationStore(this.#fsm);
   }
 
@@ -171,7 +171,7 @@ export class FsmLoop {
 
   /** Enqueues entries up to `upTo`. Returns a promise to await if the queue is full. */
   applyUpTo(upTo: number): Promise<void> | undefined {
-    assert(upTo > this.#enqueued, () => `enqueued up to ${this.#enqueued} already, got ${upTo}`);
+    assert(upTo > this.#enqueued, () => `expected an index above ${this.#enqueued}, got ${upTo}`);
     this.#enqueued = upTo;
     this.#start();
     const due = upTo - this.#context.dependencies.limits.fsmBatches * this.#maxBatch;
@@ -236,7 +236,10 @@ export class FsmLoop {
     );
   }
 
-  /** Calls `take` between two batches, once log replay has caught up with every database. */
+  /**
+   * Calls `take` between two batches. For a durable FSM, first waits until log replay has reached
+   * the applied index of every database.
+   */
   capture<Snapshot>(
     take: (epoch: StateEpoch) => Promise<Snapshot>,
   ): Promise<CapturedState<Snapshot>> {
@@ -297,7 +300,8 @@ export class FsmLoop {
         if (task !== undefined && task.after() <= this.#finished) {
           this.#tasks.shift();
           await task.run();
-          // Still set if a restore has rejected: the state is unknown, so no entry may follow.
+          // A failed restore leaves this flag set. The state is then unknown, so stop applying
+          // entries.
           if (this.#isRestoring) this.#stopped ??= ErrRaftShutdown;
         } else if (this.#finished < this.#enqueued) {
           const pending = this.#applyBatch();
@@ -421,7 +425,7 @@ export class FsmLoop {
 
   #measure(log: Log, durationMs: number): void {
     if (log.type === LogCommand) this.#telemetry.appliedCommand(durationMs);
-    else if (log.type === LogConfiguration && this.#seesConfigurations) {
+    else if (log.type === LogConfiguration && this.#receivesConfigurations) {
       this.#telemetry.record('raft.fsm.store_config', durationMs);
     }
   }
@@ -433,7 +437,7 @@ export class FsmLoop {
     this.#telemetry.applied(index);
     // As in Go, only these entry types advance the index of the next snapshot.
     const isSeen = type === LogCommand || type === LogBarrier;
-    if (isSeen || (type === LogConfiguration && this.#seesConfigurations)) {
+    if (isSeen || (type === LogConfiguration && this.#receivesConfigurations)) {
       this.#lastIndex = index;
       this.#lastTerm = term;
     }

@@ -62,8 +62,8 @@ export async function rebuildSnapshot(
 }
 
 /**
- * A `restore` that returns early would drop state from the new snapshot while the live FSM still
- * looks correct, so it must have read the whole base.
+ * Restores the base snapshot, and checks that `restore` has read all of it. Otherwise the new
+ * snapshot would silently lack state, while the live FSM would still look correct.
  */
 async function restoreBase(
   fsm: FSM,

@@ -78,8 +78,8 @@ export class Entries {
 
   /**
    * Caches newly appended entries and drops those they replace. A durable entry is evicted when the
-   * cache is full, or as soon as it is no longer needed: once it survives young-generation GC, only
-   * a full GC can free it.
+   * cache is full, or as soon as it is no longer needed. Evicting early matters because once an
+   * entry survives a young-generation GC, only a full GC can free it.
    *
    * @param neededFrom the lowest index that followers or the FSM still need; defaults to all
    */
@@ -113,7 +113,7 @@ export class Entries {
     this.#bytes = 0;
   }
 
-  /** Like {@link read}, but undefined if the store would be needed. */
+  /** Like {@link read}, but returns undefined if entry `first` is not in memory. */
   recent(first: number, last: number, maxBytes: number): Log[] | undefined {
     const at = first - this.#firstIndex;
     if (at < 0 || at >= this.#recent.length) return undefined;
@@ -156,7 +156,7 @@ export class Entries {
   }
 }
 
-/** For a store that cannot read a range in one call. */
+/** Reads a range of entries from a store that does not support `getLogRange`. */
 async function readOneByOne(
   store: LogStore,
   first: number,

@@ -1,6 +1,6 @@
 import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
 
-/** The end of a section of about `logMarkBytes` in the log. */
+/** The cumulative log size at one index. A mark is recorded about every `logMarkBytes`. */
 interface Mark {
   readonly index: number;
   /** Bytes of all entries up to `index` that were appended since the process started. */

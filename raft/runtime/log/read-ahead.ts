@@ -27,7 +27,7 @@ export class ReadAhead {
   read(first: number, last: number, end: number, maxBytes: number): Log[] | Promise<Log[]> {
     const recent = this.#entries.recent(first, last, maxBytes);
     if (recent !== undefined) {
-      this.#logs = NONE; // A restored snapshot may have skipped some.
+      this.#logs = NONE; // Drop prefetched entries, which a restore may have skipped.
       return recent;
     }
     const count = last - first + 1;

@@ -71,8 +71,8 @@ export async function readIntactTerms(
 /**
  * Reads the terms of the entries that follow a snapshot. The term of the entry at the snapshot's
  * index shows whether they belong to the same history (invariant 8: install snapshots atomically).
- * If that entry is corrupt, either of two facts shows the same: the entry was committed, or the
- * leader that created the snapshot's last entry also created the next one (Log Matching, §5.3).
+ * If that entry is corrupt, they are still accepted if it was committed, or if the next entry has
+ * the snapshot's term and so comes from the same leader (Log Matching, §5.3).
  */
 async function readTermsFromSnapshot(
   logs: LogStore,
@@ -128,7 +128,10 @@ export function missingEntryError(index: number, last: number): RaftError {
   return new RaftError('ERR_STATE_CORRUPT', text);
 }
 
-/** The term of an entry that must exist: a log with a gap must not be read as a shorter one. */
+/**
+ * Returns an entry's term. Throws if the entry is missing, so that a log with a gap is not mistaken
+ * for a shorter log.
+ */
 async function requireTerm(read: ReadTerm, index: number, last: number): Promise<number> {
   const term = await read(index);
   if (term === undefined) throw missingEntryError(index, last);

@@ -225,7 +225,7 @@ export class StoreWriter {
     }
   }
 
-  /** Resolves once the log is durable up to `index`; undefined if it is already. */
+  /** Resolves once the log is durable up to `index`. Returns undefined if it already is. */
   untilSynced(index: number): Promise<void> | undefined {
     if (this.#failure !== null) return Promise.reject(this.#failure);
     if (index <= this.#durableIndex) return undefined;

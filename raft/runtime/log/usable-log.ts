@@ -30,7 +30,7 @@ export interface UsableLog {
 
 const NO_SNAPSHOT: SnapshotEnd = { index: 0, term: 0 };
 
-/** Positive if `one` is the newer snapshot. */
+/** Orders snapshots by term, then index. The result is positive if `one` is newer. */
 export function compareSnapshots(one: SnapshotEnd, other: SnapshotEnd): number {
   return one.term - other.term || one.index - other.index;
 }
@@ -112,7 +112,8 @@ export async function findUsableLog(
     term: Math.max(...ends.map(({ term }) => term)),
   };
   const keptIndex = Math.max(used.index, terms.lastIndex);
-  // If what is kept reaches as far as the lost snapshot, that snapshot had replaced it.
+  // The loss starts after the last usable entry. However, usable entries that reach the index of
+  // the lost snapshot had been replaced by it, so the loss then starts earlier.
   const sharedIndex = [keptIndex, used.index].find((index) => index < last.index) ?? 0;
   return { terms, loss: { reason, keptIndex, firstIndex: sharedIndex + 1, last } };
 }
@@ -125,7 +126,7 @@ export function dataLossError(
   return new RaftError('ERR_STATE_CORRUPT', `${reason}: ${remedy}`);
 }
 
-/** Logs which entries a recovery gives up. */
+/** Logs the range of entries that a recovery discards. */
 export function logDataLoss(logger: Logger, { reason, firstIndex, last }: DataLoss): void {
   const fields = { 'first-index': firstIndex, 'last-index': last.index, reason };
   logger.warn(fields, 'data loss was accepted, recovering without these entries');

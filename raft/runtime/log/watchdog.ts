@@ -35,7 +35,10 @@ export class Watchdog {
   readonly #onPoolFull: Report;
   readonly #pending = new Set<WatchedOperation>();
   readonly #timer: DeadlineTimer;
-  /** The time up to which the pending probe's wait is accounted for; `null` without a probe. */
+  /**
+   * When the wait of the pending thread pool probe was last counted, or `null` if there is no
+   * probe.
+   */
   #countedMs: number | null = null;
   #closed = false;
 
@@ -54,7 +57,7 @@ export class Watchdog {
   begin(what: string, timeoutMs = this.#timeoutMs): WatchedOperation {
     const watched = { what, timeoutMs, sinceMs: this.#clock.monotonicMs(), queuedMs: 0 };
     this.#pending.add(watched);
-    // With others pending, the timer is set already, and must not be postponed.
+    // If other operations are pending, the timer is already set and must not be postponed.
     if (this.#pending.size === 1 && !this.#closed) this.#arm(timeoutMs);
     return watched;
   }
@@ -118,7 +121,8 @@ export class Watchdog {
   #countPoolWait(): void {
     if (this.#countedMs === null) return;
     const nowMs = this.#clock.monotonicMs();
-    // This runs at every tick, so more time means that the process was suspended.
+    // Count at most about one tick. This runs at every tick, so a longer gap means that the process
+    // was suspended.
     const waitedMs = Math.min(nowMs - this.#countedMs, this.#timeoutMs / TICKS + STALL_MS);
     this.#countedMs = nowMs;
     for (const watched of this.#pending) {

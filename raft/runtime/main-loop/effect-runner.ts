@@ -44,7 +44,7 @@ export interface EffectHandlers {
    * Publishes the node's state. While writes are still pending, publishes only a step-down.
    */
   readonly publish: (isDone: boolean) => void;
-  /** Runs urgent work before the main loop (the node's serial main loop) blocks. */
+  /** Runs urgent work before the main loop blocks. */
   readonly beforeWait: () => void;
   readonly observe: (data: ObservationData) => Promise<void> | undefined;
   readonly leadershipChanged: (isLeader: boolean) => void;
@@ -67,13 +67,13 @@ export class LazyNow implements Now {
 }
 
 /**
- * Performs lists of effects in order. Awaits each durable effect before continuing, and starts the
+ * Performs lists of effects in order. Awaits each blocking effect before continuing, and starts the
  * others without awaiting their completion. Drops the rest of the list once the node has stopped.
  */
 export class EffectRunner {
   readonly #context: NodeContext;
   readonly #handlers: EffectHandlers;
-  /** The log store, if it keeps the commit index. */
+  /** The log store if it tracks the commit index, otherwise null. */
   readonly #commitStore: CommitTrackingLogStore | null;
   /** The last contact with each peer whose heartbeats have failed. */
   readonly #contactTimes = new Map<ServerID, WallTimeCache>();
@@ -95,7 +95,7 @@ export class EffectRunner {
     return this.#performFrom(out.list, 0, publishAt);
   }
 
-  /** Performs effects synchronously. None may be durable, because only the main loop can wait. */
+  /** Performs effects synchronously. None may be blocking, because only the main loop can wait. */
   performSync(out: Effects): void {
     for (const { metric, value } of out.metrics) this.#context.telemetry.record(metric, value);
     for (const request of out.timers) this.#handlers.timers.request(request);
@@ -107,7 +107,7 @@ export class EffectRunner {
     }
   }
 
-  /** Performs effects from position `start`, publishing the new state at position `settled`. */
+  /** Performs effects from position `start`, publishing the new state at position `publishAt`. */
   #performFrom(
     list: readonly Effect[],
     start: number,
@@ -130,7 +130,7 @@ export class EffectRunner {
     return undefined;
   }
 
-  /** Performs a durable effect, which must finish before the rest of the list runs. */
+  /** Performs a blocking effect, which must finish before the rest of the list runs. */
   #persist(list: readonly Effect[], at: number, effect: BlockingEffect): Promise<void> | undefined {
     const { writer, receiver, restores } = this.#handlers;
     const { entries, node } = this.#context;
@@ -190,7 +190,7 @@ export class EffectRunner {
     entries.append(batch, writer.durableIndex, neededFrom);
   }
 
-  /** Handles the result of a durable effect before any other input of the loop. */
+  /** Passes the result of a blocking effect to the core, ahead of any other main-loop input. */
   #stepWithResult(input: MainInput): Promise<void> | undefined {
     if (this.#context.isStopped) return undefined;
     const out = new Effects();

@@ -17,7 +17,10 @@ export class EntryProposal implements Proposal, QueuedRequest {
   readonly extensions: Uint8Array | null;
   readonly future: EntryFuture;
   readonly deadlineMs: number;
-  /** When it was proposed. All proposals in a turn share one object, to avoid allocations. */
+  /**
+   * The event loop turn in which it was proposed. All proposals in a turn share one object, to
+   * avoid allocations.
+   */
   turn: Turn = NO_TURN;
 
   constructor(

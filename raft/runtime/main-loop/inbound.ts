@@ -35,8 +35,8 @@ import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.ts';
 import type { MainLoop } from './main-loop.ts';
 
 /**
- * Converts RPCs into inputs for the main loop, the node's serial main loop. Responds directly to
- * heartbeats from the known leader.
+ * Converts RPCs into inputs for the main loop. Responds directly to heartbeats from the known
+ * leader.
  */
 export class Inbound {
   readonly #context: NodeContext;
@@ -117,7 +117,8 @@ export class Inbound {
   }
 
   /**
-   * Compares existing entries with the leader's, to detect a foreign cluster without cluster IDs.
+   * Compares existing entries with the leader's. This detects a leader from another cluster when
+   * there are no cluster IDs to compare.
    */
   #compareOverlap(request: AppendEntriesRequest): Error | null | Promise<Error | null> {
     const { node, entries, clock, dependencies } = this.#context;
@@ -143,7 +144,7 @@ export class Inbound {
     const { node, pendingReplies } = this.#context;
     const respond = (reply: RPCReply | null, failure: Error | null): void => {
       try {
-        // The rest of the request is not needed.
+        // Release any snapshot data that has not been read.
         this.#receiver.release(requestID);
         this.#heartbeats.delete(requestID);
         this.#recordLatency(command, this.#main.stepStartedMs);

@@ -22,7 +22,7 @@ export interface ChangeRequest extends QueuedRequest {
 
 /**
  * The node's main loop: handles inputs one at a time and performs their effects. It handles no
- * other input while awaiting a durable effect, so the core has exclusive access to the state, like
+ * other input while awaiting a blocking effect, so the core has exclusive access to the state, like
  * Go's main goroutine.
  */
 export class MainLoop {

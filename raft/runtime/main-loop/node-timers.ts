@@ -5,7 +5,7 @@ import type { NodeContext } from '../shared/context.ts';
 
 /**
  * The timers that the core sets. Peer and lease timers are handled immediately; the others are
- * queued for the main loop, the node's serial main loop.
+ * queued for the main loop.
  */
 export class NodeTimers {
   readonly #context: NodeContext;

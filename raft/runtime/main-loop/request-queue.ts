@@ -10,8 +10,9 @@ import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
 const OVERHEAD_BYTES = 512;
 
 /**
- * Expiring requests scans the whole queue, so the next scan waits a millisecond for each this many
- * requests. A full queue would otherwise keep the event loop busy with one scan per deadline.
+ * Finding expired requests requires a scan of the whole queue, so scans are spaced out by the queue
+ * length divided by this value, in milliseconds. A full queue would otherwise keep the event loop
+ * busy with one scan per deadline.
  */
 const REQUESTS_PER_PAUSE_MS = 2048;
 
@@ -30,12 +31,11 @@ export interface QueuedRequest {
 }
 
 /**
- * A FIFO queue of requests for the main loop (the node's serial main loop), each with its own
- * deadline. In Go, callers block on an unbuffered channel; here they hold a future, so the queue
- * needs a memory limit.
+ * A FIFO queue of requests for the main loop, each with its own deadline. In Go, callers block on
+ * an unbuffered channel; here they hold a future, so the queue needs a memory limit.
  *
- * Only a timer expires requests. One that can be dequeued is accepted however late it is, because
- * the delay may be the caller's own synchronous work.
+ * Requests expire only when the timer fires. `dequeue` returns a request even if its deadline has
+ * passed, because the delay may be the caller's own synchronous work.
  */
 export class RequestQueue<T extends QueuedRequest> {
   readonly #clock: Clock;
@@ -46,9 +46,9 @@ export class RequestQueue<T extends QueuedRequest> {
   #length = 0;
   /** The total size of the queued requests, without their overhead. */
   #bytes = 0;
-  /** Expires at the earliest deadline, or before it. */
+  /** Triggers the next scan for expired requests. */
   readonly #timer: DeadlineTimer;
-  /** The earliest deadline in the queue; 0 for none. May be too early, never too late. */
+  /** A lower bound on the earliest deadline in the queue, or 0 if there is none. */
   #earliestMs = 0;
   /** When the next scan for expired requests is due; infinite if none is scheduled. */
   #scanAtMs = Number.POSITIVE_INFINITY;
@@ -80,8 +80,8 @@ export class RequestQueue<T extends QueuedRequest> {
   }
 
   /**
-   * Adds `request`, or rejects it immediately if the queue is full. Its own size does not matter,
-   * so a barrier cannot slip in behind a larger command that was just rejected.
+   * Adds `request`, or rejects it immediately if the queue is full. The check ignores the request's
+   * own size, so that a barrier is not accepted right after a larger command was rejected.
    */
   enqueue(request: T): boolean {
     if (this.isFull) {

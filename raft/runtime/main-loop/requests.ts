@@ -40,8 +40,8 @@ import { EntryProposal } from './entry-proposal.ts';
 import type { ChangeRequest, MainLoop } from './main-loop.ts';
 
 /**
- * Submits API calls to the main loop, the node's serial main loop. Each call is either rejected
- * immediately or returns a future that the core settles.
+ * Submits API calls to the main loop. Each call is either rejected immediately or returns a future
+ * that the core settles.
  */
 export class Requests {
   readonly #context: NodeContext;
@@ -202,7 +202,7 @@ export class Requests {
     const context = this.#context;
     const { node } = context;
     let error = await this.transfer(null).error();
-    // A transfer that the user has already started is good enough, unless it fails.
+    // If the user has already started a transfer, wait for it, and try again only if it fails.
     while (error === ErrLeadershipTransferInProgress) {
       await this.#waitUntil(() => node.leadership?.transfer == null);
       error = node.leadership === null ? null : await this.transfer(null).error();
@@ -230,7 +230,8 @@ export class Requests {
       post({ kind: 'restore', meta, requestID });
       abortOnSignal(signal, future, (error) => {
         pendingReplies.fail(requestID, error);
-        // Once the request is bound to an entry, only its future is left to fail.
+        // A request that is bound to an entry is no longer in `pendingReplies`, so fail its future
+        // too.
         future.lost(error);
       });
     }

@@ -2,7 +2,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 
 /** The approximate number of samples that a moving average spans. */
 const AVERAGE_SAMPLES = 8;
-/** A late timer is reported for between one and two of these windows. */
+/** Peak timer delays are tracked per window. The status covers the current and previous windows. */
 const PEAK_WINDOW_MS = 5000;
 /** Commits within this interval are merged, to keep the queue short. */
 const COMMIT_STEP_MS = 10;

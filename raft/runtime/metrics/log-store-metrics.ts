@@ -7,9 +7,9 @@ import type { NodeContext } from '../shared/context.ts';
 const INTERVAL_MS = 10_000;
 
 /**
- * The first entry of a log. Compaction may delete it between two calls, so this retries while the
- * first index moves. Throws the store's error, or `ErrLogNotFound` if the log is empty. Go:
- * `oldestLog`.
+ * Returns the first entry of a log. Compaction may delete that entry before it is read, so this
+ * retries as long as the first index keeps changing. Throws the store's error, or `ErrLogNotFound`
+ * if the log is empty. Go: `oldestLog`.
  */
 export async function oldestLog(logs: LogStore): Promise<Log> {
   for (let failedIndex = 0; ; ) {

@@ -8,11 +8,17 @@ type Traffic = 'heartbeats' | 'entries';
 
 const REJECTED = 'its responses are rejected: see the leader logs for the reason';
 
-/** A deliberate disconnection does not explain why the follower then fails to reconnect. */
-const isCause = (error: Error | undefined): boolean =>
+/**
+ * Returns true if `error` can explain a follower's failure. A deliberate disconnection cannot: it
+ * does not show why the follower then fails to reconnect.
+ */
+const isRootCause = (error: Error | undefined): boolean =>
   error !== undefined && error !== TRUST_CHANGED;
 
-/** Keeps the first error of each follower since its last success: later ones hide the cause. */
+/**
+ * Keeps each follower's first error since its last success, because later errors tend to hide the
+ * root cause.
+ */
 export class PeerFailures {
   /** Each peer's errors, in order of arrival. */
   readonly #errors = new WeakMap<Progress, Map<Traffic, Error>>();
@@ -32,7 +38,7 @@ export class PeerFailures {
     // the others.
     const error =
       errors.find((candidate) => hasCode(candidate, 'ERR_REMOTE')) ??
-      errors.find(isCause) ??
+      errors.find(isRootCause) ??
       errors[0];
     if (error !== undefined) return reasonOf(error);
     if (peer.heartbeatFailures === 0) return null;
@@ -42,7 +48,7 @@ export class PeerFailures {
   #update(peer: Progress, traffic: Traffic, error: Error | undefined): void {
     const errors = this.#errors.get(peer);
     if (error === undefined) errors?.delete(traffic);
-    else if (error !== ErrPipelineShutdown && !isCause(errors?.get(traffic))) {
+    else if (error !== ErrPipelineShutdown && !isRootCause(errors?.get(traffic))) {
       this.#errors.set(peer, (errors ?? new Map<Traffic, Error>()).set(traffic, error));
     }
   }

@@ -111,7 +111,7 @@ export class Outbound {
   }
 }
 
-/** Runs a call and returns its reply or its error, thrown or rejected, as one value. */
+/** Runs a call and returns its outcome: the reply, or the error if it throws or rejects. */
 export async function outcomeOf<T>(call: () => Promise<T>): Promise<RPCOutcome<T>> {
   try {
     return { reply: await call() };

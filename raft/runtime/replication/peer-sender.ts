@@ -85,9 +85,9 @@ export class PeerSenders {
   }
 
   /**
-   * Defers a request that would carry only the commit index by one more event loop turn. Callers of
-   * the committed entries resume in this turn and may propose again; the request with their new
-   * entries then carries the commit index instead.
+   * Defers a request that would carry only the commit index by one more event loop turn. The
+   * callers that proposed the committed entries resume in this turn and may propose again; the
+   * request with their new entries then carries the commit index instead.
    */
   #sendUnlessEntriesFollow(effect: SendAppend): void {
     const { clock, node } = this.#context;

@@ -9,7 +9,10 @@ import type { NodeContext } from '../shared/context.ts';
  * that another follower fails while this one, now needed for a quorum, is paused.
  */
 const PAUSE_MS = 50;
-/** Pauses only while the follower receives the log this many times faster than it grows. */
+/**
+ * Replication pauses only if the follower receives entries this many times faster than the log
+ * grows, so that it still catches up.
+ */
 const CATCH_UP_RATIO = 1.1;
 /** An entry needs this many more bytes in memory than on disk. */
 const MEMORY_OVERHEAD_BYTES = 80;
@@ -27,14 +30,17 @@ const REQUEST_SHARE = 1 / 4;
 export class Throttle {
   readonly #context: NodeContext;
   readonly #peer: Progress;
-  /** Bytes of old entries in the next request, after its first entry. */
+  /** The size limit for the next request. A request always has room for at least one entry. */
   requestBytes: number;
   #burstBytes = 0;
   /** The commit index at the end of the last burst. */
   #commitIndex = 0;
   /** The log size at the end of the last burst. */
   #logBytes = 0;
-  /** Starts the next burst. Set while the follower stores the current one, and during the pause. */
+  /**
+   * The callback that starts the next burst. It is set while the follower stores the current burst,
+   * and during the pause.
+   */
   #resume: (() => void) | null = null;
   #pause: TimerHandle | null = null;
   #isClosed = false;

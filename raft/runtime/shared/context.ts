@@ -12,10 +12,7 @@ import type { Published } from './published.ts';
 /** State shared by the components of a running node. `NodeRunner` passes itself to each one. */
 export interface NodeContext {
   readonly dependencies: NodeDependencies;
-  /**
-   * The core's state. Only the main loop, the node's serial main loop, may change the term, vote
-   * and log.
-   */
+  /** The core's state. Only the main loop may change the term, vote and log. */
   readonly node: NodeState;
   readonly clock: Clock;
   readonly telemetry: Telemetry;
@@ -26,7 +23,7 @@ export interface NodeContext {
   readonly watchdog: Watchdog;
   /** `null` for a purely in-memory FSM. */
   readonly durable: DurableState | null;
-  /** Resolves once the log is on disk up to `index`; undefined if it is already. */
+  /** Resolves once the log is durable up to `index`. Returns undefined if it already is. */
   untilSynced(index: number): Promise<void> | undefined;
   readonly published: Published;
   /** Resolves when the state is next published, or when the node stops. */

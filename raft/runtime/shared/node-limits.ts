@@ -9,11 +9,12 @@ const MIB = 1024 * KIB;
  * smaller limits so that a short run exercises each of these branches.
  */
 export interface NodeLimits {
-  /** Queued proposals at which a leader rejects the commands that replicas forward to it. */
+  /**
+   * The proposal queue length at which a leader rejects the commands that replicas forward to it.
+   */
   readonly forwardingBacklog: number;
   /**
-   * Memory for requests queued for the main loop, the node's serial main loop. Each counts as its
-   * size plus a fixed overhead.
+   * Memory for requests queued for the main loop. Each counts as its size plus a fixed overhead.
    */
   readonly waitingBytes: number;
   /** API requests and inbound RPCs awaiting a response. */
@@ -24,14 +25,14 @@ export interface NodeLimits {
   readonly coalescedRequests: number;
   /** Entries appended in one step; more proposals wait for the next step. */
   readonly batchEntries: number;
-  /** Bytes of commands appended in one step, after the first command. */
+  /** Bytes of commands appended in one step. The last command may exceed the limit. */
   readonly batchBytes: number;
   /**
    * A leader's in-flight entries before proposals must wait, which bounds memory
    * (invariant 14: bound queues and long tasks).
    */
   readonly inFlightEntries: number;
-  /** Bytes of a leader's entries in flight, before proposals must wait. */
+  /** The size of a leader's in-flight entries at which new proposals must wait. */
   readonly inFlightBytes: number;
   /** Requests in flight to one follower; the transport's own limit may be lower. */
   readonly pipelinedRequests: number;
@@ -56,11 +57,11 @@ export interface NodeLimits {
   readonly deleteBatchEntries: number;
   /** Entries per read during startup. */
   readonly scanBatchEntries: number;
-  /** Bytes per read during startup, after the first entry. */
+  /** Bytes per read during startup. A read always returns at least one entry. */
   readonly scanBatchBytes: number;
   /** Batches queued for the FSM before the main loop blocks. Go: `fsmMutateCh`. */
   readonly fsmBatches: number;
-  /** Bytes of entries read for one batch, after the first entry. */
+  /** Bytes of entries read for one FSM batch. A batch always has at least one entry. */
   readonly fsmBatchBytes: number;
 }
 

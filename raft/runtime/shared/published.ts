@@ -17,7 +17,7 @@ export interface Published {
   readonly lastApplied: number;
 }
 
-/** The state of `node`, to publish when its effects are done. */
+/** Returns the state to publish once the node's pending writes are durable. */
 export function toPublished(node: NodeState): Published {
   const isResigning = node.leadership?.isResigning === true;
   return {

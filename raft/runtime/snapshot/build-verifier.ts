@@ -10,9 +10,14 @@ import { type CapturedState, runBuild, type StateEpoch } from './snapshot-build.
 const DEFAULT_LIMITS: VerificationLimits = { maxInputBytes: 1024 * 1024, firstCheckCommands: 100 };
 /** Verification ends once encoding the live FSM pauses commands for longer than this. */
 const MAX_ENCODING_MS = 50;
-/** Small commands can create a large state. Verification ends at an encoding of this size. */
+/**
+ * Small commands can create a large state. Verification ends once an encoding exceeds this size.
+ */
 const MAX_ENCODING_BYTES = 4 * 1024 * 1024;
-/** Separates two encodings of one state, so that a timestamp in them differs. */
+/**
+ * The delay between two encodings of the same state, long enough for any timestamp in them to
+ * differ.
+ */
 const CLOCK_TICK_MS = 2;
 
 /** The error that is logged if a build differs from the live FSM. */
@@ -27,8 +32,8 @@ const LIKELY_CAUSES =
   'reorders data. See docs/guides/snapshots-in-workers.md#verification';
 
 /**
- * Compares snapshot builds with the live FSM while that is cheap. A verified build never receives a
- * sink of the snapshot store, so it cannot be stored if it differs.
+ * Compares snapshot builds with the live FSM while that is cheap. A build that is being verified
+ * never writes to the snapshot store, so a mismatched snapshot cannot be stored.
  */
 export class BuildVerifier {
   readonly limits: VerificationLimits;
@@ -77,7 +82,9 @@ export class BuildVerifier {
     epoch.signal.throwIfAborted();
     if (sink.isEqual) return true;
 
-    const { snapshot: isDeterministic } = await this.#fsm.capture(() => this.#encodesAlike(live));
+    const { snapshot: isDeterministic } = await this.#fsm.capture(() =>
+      this.#isDeterministic(live),
+    );
     epoch.signal.throwIfAborted();
     this.#isEnabled = false;
     if (!isDeterministic) return false;
@@ -100,13 +107,14 @@ export class BuildVerifier {
   }
 
   /** Returns false if two encodings of one live state differ. Commands must be paused. */
-  async #encodesAlike(live: CapturedState<Uint8Array>): Promise<boolean> {
+  async #isDeterministic(live: CapturedState<Uint8Array>): Promise<boolean> {
     if (live.epoch.signal.aborted) return false;
     // Commands may have been applied during the build, which makes the first encoding obsolete.
     const first = this.#fsm.fsmIndex === live.index ? live.snapshot : await this.#encode();
     await new Promise<void>((resume) => this.#context.clock.setTimer(CLOCK_TICK_MS, resume));
     const second = await this.#encode();
-    // Without two encodings, nothing excuses the difference.
+    // If either encoding failed, assume that encoding is deterministic, so the mismatch is
+    // reported.
     return first === null || second === null || bytesEqual(first, second);
   }
 

@@ -86,7 +86,10 @@ export class DurableState {
     return this.#swapped !== null;
   }
 
-  /** The highest index applied to any database. Log replay lags behind it just after startup. */
+  /**
+   * The highest index applied to any database. Just after startup, log replay may not have reached
+   * it yet.
+   */
   get index(): number {
     return Math.max(...this.databases.map(({ index }) => index));
   }

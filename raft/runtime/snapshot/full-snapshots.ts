@@ -116,8 +116,10 @@ async function* padded(chunks: Chunks, size: number): AsyncGenerator<Uint8Array,
   let left = size;
   for await (const chunk of chunks) {
     left -= chunk.length;
-    if (left < 0)
-      throw new RaftError('ERR_INVALID_FSM_RESULT', `expected at most ${size} bytes, got more`);
+    if (left < 0) {
+      const text = `the snapshot exceeds its announced size of ${size} bytes`;
+      throw new RaftError('ERR_INVALID_FSM_RESULT', text);
+    }
     yield chunk;
   }
   for (; left > 0; left -= STREAM_CHUNK_BYTES)

@@ -11,7 +11,7 @@ import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
 class WriteTracker {
   readonly streams: { readonly writableFinished: boolean }[] = [];
-  /** Never rejects; `#failure` has the error. */
+  /** Resolves when all writes so far have settled. The first error is stored in `#failure`. */
   #settled: Promise<unknown> = Promise.resolve();
   #failure: Error | null = null;
   #hasEnded = false;
@@ -84,7 +84,7 @@ export async function persistInto(
     cancel() {
       ends.push('cancel');
       const cancel = () => sink.cancel();
-      // A cancel must not overtake the close before it.
+      // If close() was called first, wait for it to finish before cancelling.
       return closed === null ? cancel() : closed.then(cancel, cancel);
     },
   };
@@ -96,7 +96,7 @@ export async function persistInto(
     writes.seal();
   }
   if (ends[0] === 'cancel') {
-    const text = 'expected persist() of the FSM to throw after it has cancelled the sink';
+    const text = 'persist() cancelled the sink, but did not throw an error';
     throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);
   }
   await (closed ?? writes.end());

@@ -73,7 +73,7 @@ export function replaceState(
   const openStored = (): Promise<OpenSnapshot> =>
     storeStep(failure, () => context.dependencies.snaps.open(id()));
   const { durable } = context;
-  /** The sink, if it is closed only after the restore. */
+  /** The sink if it stays open until the FSM has restored it, or null if it is closed first. */
   const pending = isReadableSnapshotSink(sink) && !lacksFallback(context) ? sink : null;
   const open = async (): Promise<RestorableSnapshot> => {
     if (durable === null) {

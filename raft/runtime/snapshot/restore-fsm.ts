@@ -16,7 +16,10 @@ import {
 import { silentTelemetry, type Telemetry } from '../metrics/telemetry.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
 
-/** Normalizes chunks across stores: never a `Buffer` or a view into a larger buffer. */
+/**
+ * Returns the chunk as a plain `Uint8Array`, never a `Buffer` or a view into a larger buffer, so
+ * that the FSM sees the same kind of chunk from every store.
+ */
 function normalizeChunk(chunk: Uint8Array): Uint8Array {
   const { buffer } = chunk;
   return chunk.length === buffer.byteLength ? new Uint8Array(buffer) : new Uint8Array(chunk);
@@ -122,7 +125,7 @@ async function readWith(
   } finally {
     progress.end();
     // Do not await the release: it waits for any read that the FSM has started, which may never
-    // finish. If a rename happens first, it fails on Windows and is retried.
+    // finish. On Windows, renaming the snapshot fails until it is released, so the store retries.
     void held.release();
   }
 }

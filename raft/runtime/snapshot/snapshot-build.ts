@@ -72,8 +72,9 @@ interface BuildRange extends SnapshotEnd {
 }
 
 /**
- * Feeds `builder` from the node's stores. Leaves `sink` open. Rejects with `ERR_SNAPSHOT_WORKER` if
- * a snapshot of the live FSM could still succeed, which includes a corrupt entry or base snapshot.
+ * Runs `builder` on the base snapshot and log entries from the node's stores, and leaves `sink`
+ * open. Rejects with `ERR_SNAPSHOT_WORKER` if a snapshot of the live FSM could still succeed, for
+ * example when an entry or the base snapshot is corrupt.
  */
 export async function runBuild(...build: Parameters<typeof feedBuilder>): Promise<void> {
   try {
@@ -108,14 +109,17 @@ async function feedBuilder(
   }
 }
 
-/** Opening a snapshot verifies all of its data, so a cancelled build does not wait for it. */
+/**
+ * Opens the base snapshot. Opening verifies all of its data and can be slow, so this rejects as
+ * soon as the build is cancelled.
+ */
 function openBase(
   snaps: SnapshotStore,
   id: string,
   signal: AbortSignal,
 ): Promise<SnapshotBuild['base']> {
   return new Promise((resolve, reject) => {
-    const opening = openOrBlameStore(snaps, id).then(async (opened) => {
+    const opening = openOrCheckStore(snaps, id).then(async (opened) => {
       const reader = new ReleasableReader(opened.reader);
       if (signal.aborted) await reader.release();
       else resolve({ meta: opened.meta, reader });
@@ -125,8 +129,11 @@ function openBase(
   });
 }
 
-/** Opens a snapshot. A new one can replace it if it is unreadable, unless the whole store is down. */
-async function openOrBlameStore(snaps: SnapshotStore, id: string): Promise<OpenSnapshot> {
+/**
+ * Opens a snapshot. On failure, checks whether the whole store is down and throws
+ * `SnapshotStoreError` if so, because falling back to the live FSM would then fail too.
+ */
+async function openOrCheckStore(snaps: SnapshotStore, id: string): Promise<OpenSnapshot> {
   try {
     return await snaps.open(id);
   } catch (openError) {

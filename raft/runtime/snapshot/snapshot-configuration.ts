@@ -26,7 +26,8 @@ export async function configurationAt(
 
 /**
  * Like {@link configurationAt}, but reads a superseded configuration from the stores instead of
- * rejecting. A new leader may be unable to apply the later one until a follower has its snapshot.
+ * rejecting. Waiting could deadlock: a new leader may be unable to apply the later configuration
+ * until a follower has received this snapshot.
  */
 export async function findConfigurationAt(
   context: NodeContext,
@@ -42,7 +43,10 @@ export async function findConfigurationAt(
   }
 }
 
-/** Reads the last configuration up to an applied `index`; null if a snapshot has passed it. */
+/**
+ * Reads the configuration as of `index`, which must be applied. Returns null if the latest snapshot
+ * is past that index.
+ */
 async function readConfigurationAt(
   { node, entries, dependencies }: NodeContext,
   index: number,

@@ -139,8 +139,8 @@ describe('SnapshotLoop.take', () => {
   });
 
   it.each([
-    [['cancel'], /^failed to persist snapshot: expected persist\(\) of the FSM to throw/, []],
-    [['cancel', 'close'], /after it has cancelled the sink$/, []],
+    [['cancel'], /^failed to persist snapshot: persist\(\) cancelled the sink/, []],
+    [['cancel', 'close'], /cancelled the sink, but did not throw an error$/, []],
     [['close', 'cancel'], /^$/, ['10@2']],
   ] as const)(
     'stores the snapshot only if the sink is closed before it is cancelled: %o',

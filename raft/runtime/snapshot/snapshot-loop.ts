@@ -125,7 +125,7 @@ export class SnapshotLoop {
     });
   }
 
-  /** Takes a snapshot after those in progress. */
+  /** Queues a snapshot, which starts once all earlier ones have finished. */
   take(): UserSnapshotFuture {
     const future = new UserSnapshotFuture(this.#context.clock);
     if (this.#stopped) {
@@ -232,7 +232,10 @@ export class SnapshotLoop {
     });
   }
 
-  /** Verifies an early build, because a developer's machine may never reach a snapshot. */
+  /**
+   * Schedules a verification after the first few commands, because a node on a developer's machine
+   * may never reach the snapshot threshold.
+   */
   #scheduleFirstCheck(verifier: BuildVerifier): void {
     const check = () => this.#fsm.barrierReads.runExclusive(() => this.#check(verifier));
     this.#fsm.afterCommands(verifier.limits.firstCheckCommands, () => {

@@ -157,7 +157,7 @@ describe('SnapshotReceiver.receive', () => {
 
   it('rejects a request without a data stream', async () => {
     const error = await setUp().receive(5);
-    expect(error?.message).toBe('expected the bytes of a snapshot, got none');
+    expect(error?.message).toBe('the request has no snapshot data');
   });
 
   it('rejects the snapshot if the store cannot create a sink', async () => {
@@ -339,7 +339,7 @@ describe('SnapshotReceiver with a rejected snapshot', () => {
     receiver.release(1);
     await turn();
     expect(returned).toBe(1);
-    expect((await receive(5))?.message).toMatch('got none');
+    expect((await receive(5))?.message).toMatch('no snapshot data');
   });
 });
 

@@ -33,7 +33,8 @@ export class SnapshotReceiver {
     this.#deps = { context, fsm, writer };
     const { node } = context;
     this.#pump = new ChunkPump(context, {
-      // After a newer request, the snapshot may be abandoned: only its bytes count as contact.
+      // A newer request suggests that the leader has abandoned this transfer. From then on, only
+      // snapshot data counts as contact, and heartbeats do not.
       lastContactMs: () => (this.#isSuperseded ? undefined : node.lastContactMs),
       get contactTimeoutMs() {
         return CONTACT_ELECTION_TIMEOUTS * node.config.electionTimeoutMs;
@@ -140,7 +141,7 @@ export class SnapshotReceiver {
   async #copy(effect: EffectOf<'receiveSnapshot'>): Promise<SnapshotSink> {
     const reader = this.#readers.get(effect.requestID);
     if (reader === undefined) {
-      throw new RaftError('ERR_MALFORMED_REQUEST', 'expected the bytes of a snapshot, got none');
+      throw new RaftError('ERR_MALFORMED_REQUEST', 'the request has no snapshot data');
     }
     const sink = await this.#create(effect);
     const { node, clock } = this.#context;
@@ -173,7 +174,10 @@ export class SnapshotReceiver {
     }
   }
 
-  /** Stops the node on a full disk, or the leader would keep resending and refill it each time. */
+  /**
+   * Stops the node if the disk is full. Otherwise the leader would keep resending the snapshot, and
+   * fill the disk again each time.
+   */
   #stopIfFull(cause: Error, { size }: EffectOf<'receiveSnapshot'>): void {
     if (reasonOf(cause).code !== 'ERR_STORE_FULL') return;
     const text = `not enough disk space to install a snapshot of ${size} bytes: ${cause.message}`;

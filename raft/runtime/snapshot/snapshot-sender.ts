@@ -58,7 +58,7 @@ export class SnapshotSender {
       const opened = await (this.#full ? this.#openFull(this.#full, effect) : this.#open(effect));
       reader = new ReleasableReader(
         withReadErrorHandler(opened.reader, (error) => {
-          // This code means that the follower read a full snapshot too slowly: not a local fault.
+          // ERR_SNAPSHOT is not a local fault: the follower read a full snapshot too slowly.
           hasReadFailed = !hasCode(error, 'ERR_SNAPSHOT');
         }),
       );
@@ -90,7 +90,10 @@ export class SnapshotSender {
     }
   }
 
-  /** Measuring reads the whole database, so it continues only while the follower is responsive. */
+  /**
+   * Opens a full snapshot. Measuring its size can read the whole database, so this gives up if the
+   * follower stops responding.
+   */
   async #openFull(full: FullSnapshots, effect: EffectOf<'sendSnapshot'>): Promise<OpenSnapshot> {
     this.#measuring += 1;
     try {
@@ -193,7 +196,7 @@ function isNotFound(error: unknown): boolean {
   return codes.some((code) => hasCode(error, code));
 }
 
-/** Wraps a stream to report read errors, which a transport error would not distinguish. */
+/** Wraps a stream to report its read errors, so that they can be told apart from network errors. */
 function withReadErrorHandler(
   source: AsyncIterable<Uint8Array>,
   onError: (error: unknown) => void,

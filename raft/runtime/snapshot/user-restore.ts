@@ -28,7 +28,9 @@ interface RestoreRequest {
   readonly source: AsyncIterable<Uint8Array>;
   readonly pump: ChunkPump;
   startMs: number | null;
-  /** Set when reading begins: until then the caller may use the stream for another node. */
+  /**
+   * Null until reading begins. Until then, the caller can still retry the stream on another node.
+   */
   reader: ReleasableReader | null;
   /** The enqueue timeout, cancelled once the core accepts the request. */
   enqueueTimer: TimerHandle | null;
@@ -78,8 +80,8 @@ export class UserRestores {
 
   /**
    * Copies the snapshot, verifies leadership, and posts the result to the core. Without that check,
-   * a leader deposed during the copy would skip an index that another leader fills, as upstream
-   * does.
+   * which hashicorp/raft lacks, a leader deposed during the copy would skip an index that another
+   * leader fills.
    */
   async write(effect: EffectOf<'writeRestore'>): Promise<void> {
     const { requestID } = effect;
@@ -156,7 +158,7 @@ export class UserRestores {
     }
   }
 
-  /** Takes a snapshot to roll back to, since the user's is uncommitted and may be unreadable. */
+  /** Takes a snapshot to roll back to, because the backup is uncommitted and may be unreadable. */
   async #takeFallback(): Promise<void> {
     // A new cluster has applied no commands, so its snapshot ends at the leader's no-op.
     await this.#fsm.untilFinished(this.#context.node.leadership?.commitment.startIndex ?? 0);

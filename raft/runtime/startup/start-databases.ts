@@ -49,7 +49,8 @@ export async function checkDatabaseMark(
 
 /**
  * Records that an in-memory state machine has replaced the databases. Call it only once the stores
- * are known to be complete: a snapshot that is missing now may be a checkpoint, and may come back.
+ * are known to be complete: a missing snapshot could be a checkpoint that the operator later puts
+ * back.
  */
 export async function forgetDatabases({ stable, durable = null }: StartupStores): Promise<void> {
   if (durable !== null || (await readRecord(stable, DATABASES)).length === 0) return;
@@ -67,7 +68,7 @@ interface StoredState {
 /** Starts a durable FSM in two steps, so that no database changes until the log is validated. */
 export class DatabaseStartup {
   readonly #durable: DurableState;
-  /** `null` if the snapshot is a full one. */
+  /** The database positions in the checkpoint, or `null` for a full snapshot. */
   #positions: Positions | null = new Map();
 
   constructor(durable: DurableState) {
@@ -94,7 +95,8 @@ export class DatabaseStartup {
       if (!isFull || !used.includes(database)) await this.#verifyPosition(database, stored);
       else if (!knownNames.includes(database.name)) await assertEmpty(database);
     }
-    // Record the names first: after a crash during the swap, startup finds a non-empty database.
+    // Record the names before the swap. Otherwise, after a crash during the swap, startup would
+    // reject the database as unknown and non-empty.
     if (JSON.stringify(knownNames) !== JSON.stringify(names))
       await writeRecord(stable, DATABASES, names);
     if (isFull) await this.#durable.swap(snapshot);
@@ -118,9 +120,12 @@ export class DatabaseStartup {
 async function assertEmpty(database: Database): Promise<void> {
   await database.open();
   if (database.position === null) return;
-  const text = `expected ${database} to be empty, as it is new to this data directory`;
-  const got = `got one at entry ${database.index}: use a new path, which is populated at startup`;
-  throw new RaftError('ERR_DATABASE_MISMATCH', `${text}, ${got}`);
+  const text = `${database} is new to this data directory, so it must be empty`;
+  const advice = 'use a new path, and startup will populate the database there';
+  throw new RaftError(
+    'ERR_DATABASE_MISMATCH',
+    `${text}, but it is at entry ${database.index}: ${advice}`,
+  );
 }
 
 function describeMismatch(database: Database, expected: Position | null): string {

@@ -77,7 +77,7 @@ export interface StartupDeps extends RestoreSources {
 export interface StartupState extends InitialState {
   /** The newest readable snapshot, which need not be the newest in the store. */
   readonly snapshot: SnapshotMeta | null;
-  /** The entries that a recovery gives up. A node must not run on a state that has a loss. */
+  /** The entries that a recovery discards, or null. A node must not run unless this is null. */
   readonly loss: DataLoss | null;
 }
 
@@ -90,7 +90,7 @@ function corruptStateError(text: string): RaftError {
  * (invariant 5: sync the stores at startup): after a kill, a write may be visible but not synced.
  * Go: the first half of `NewRaft`.
  *
- * @param acceptLossAfter set by a recovery that may give up the entries after this index
+ * @param acceptLossAfter set by a recovery that may discard the entries after this index
  */
 export async function readInitialState(
   sources: StartupDeps,
@@ -147,7 +147,8 @@ export async function readInitialState(
   );
   await checkServerID(sources, { ...identity, clusterID }, configurations);
   await databases?.finish({ snapshot, terms, logs, stable });
-  // A database has only committed entries, and an older snapshot must not replace it.
+  // Count a database's applied index as committed: it contains only committed entries, and an older
+  // snapshot must not replace it.
   const committed = Math.max((await tracking?.getCommitIndex()) ?? 0, durable?.index ?? 0);
   return {
     currentTerm,
