@@ -10,7 +10,6 @@ import {
   type BatchingFSM,
   checkResponses,
   type FSM,
-  type FSMSnapshot,
   isBatchingFSM,
   isConfigurationStore,
 } from '../../ports/fsm.ts';
