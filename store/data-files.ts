@@ -25,13 +25,16 @@ export const STORE_FORMATS = {
   newLMDBStore: 'quorate lmdb 3',
 } as const;
 
-/** The LMDB store's format in 1.0.0-rc.2, without blocks. The first change to the log raises it. */
+/**
+ * The format of an LMDB store that 1.0.0-rc.2 wrote, which has no blocks. The first write to the
+ * log upgrades the store to the current format.
+ */
 const PREVIOUS_LMDB_FORMAT = 'quorate lmdb 2';
 
 /** The name of the function that opens a store. */
 export type Opener = keyof typeof STORE_FORMATS;
 
-/** Returns the function that opens a store in `format`, or `null` if this release has none. */
+/** Returns the function that opens a store in `format`, or `null` for an unknown format. */
 export function openerOf(format: string | null): Opener | null {
   if (format === STORE_FORMATS.newWALStore) return 'newWALStore';
   const isLMDB = format === STORE_FORMATS.newLMDBStore || format === PREVIOUS_LMDB_FORMAT;
@@ -60,13 +63,16 @@ async function usableSize(path: string): Promise<number> {
   return found?.size ?? 0;
 }
 
-/** @param wasOurs whether other store files exist, so an invalid file is corrupt, not foreign */
-async function openDataFile(path: string, wasOurs: boolean): Promise<PageReader> {
+/**
+ * @param hasStoreFiles true if the directory has other files of a store. An invalid data file is
+ *   then reported as corrupt, rather than as another program's file
+ */
+async function openDataFile(path: string, hasStoreFiles: boolean): Promise<PageReader> {
   try {
     return await PageReader.open(path);
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;
-    throw (wasOurs ? corrupt : formatError)(path, error.message);
+    throw (hasStoreFiles ? corrupt : formatError)(path, error.message);
   }
 }
 
@@ -85,8 +91,8 @@ async function readFormat(path: string): Promise<string> {
 
 /**
  * Throws `ERR_STORE_VERSION` if a newer release wrote the store. Call this before any other check,
- * because files in a newer format would look corrupt. Read-only; all other problems are left to
- * later checks.
+ * because files in a newer format would look corrupt. It changes nothing, and leaves all other
+ * problems to the later checks.
  */
 export async function checkStoreVersion(directory: string): Promise<void> {
   const format = await readFormat(join(directory, DATA_FILE)).catch(() => '');
@@ -143,8 +149,9 @@ export async function checkDirectory(path: string): Promise<Watermark> {
 }
 
 /**
- * Throws unless LMDB can create its files in the directory, and add records of `sizeBytes`. LMDB
- * memory-maps a new lock file, so creating one on a full disk kills the process with SIGBUS.
+ * Throws unless the directory is writable, and has space for LMDB's files and `sizeBytes` of
+ * records. LMDB memory-maps a new lock file, so creating one on a full disk kills the process with
+ * SIGBUS.
  */
 export async function checkFreeSpace(path: string, sizeBytes = 0): Promise<void> {
   await access(path, constants.R_OK | constants.W_OK | constants.X_OK);

@@ -15,8 +15,8 @@ import { LockedByOtherProcessError, RaftError } from '../internal/raft-error.ts'
 export const OWNER_FILE = 'owner';
 
 const OWNER_ID_BYTES = 16;
-/** A network file system may hang. */
-const MAX_WAIT_MS = 10_000;
+/** The timeout for `flock`, which can hang on a network file system. */
+const FLOCK_TIMEOUT_MS = 10_000;
 
 /**
  * Locks an open file with flock(2). Returns false only if the lock is already held. The lock
@@ -28,7 +28,7 @@ async function lockFile(file: FileHandle): Promise<boolean> {
   const child = spawn('flock', ['-n', '-x', '3'], {
     stdio: ['ignore', 'ignore', 'pipe', file.fd],
     // Avoid the `timeout` option: Node leaks its timer if `flock` is not installed.
-    signal: AbortSignal.timeout(MAX_WAIT_MS),
+    signal: AbortSignal.timeout(FLOCK_TIMEOUT_MS),
   });
   let stderr = '';
   child.stderr?.on('data', (text) => {
@@ -54,7 +54,7 @@ async function lockOwnerFile(directory: string): Promise<FileHandle> {
 }
 
 /** Returns the owner file's trailer. It includes the inode, so that copies can be detected. */
-async function signatureOf(file: FileHandle): Promise<string> {
+async function trailerOf(file: FileHandle): Promise<string> {
   return ` (inode ${(await file.stat({ bigint: true })).ino})\n`;
 }
 
@@ -64,12 +64,15 @@ async function signatureOf(file: FileHandle): Promise<string> {
  */
 async function waitForPreviousOwner(directory: string, file: FileHandle): Promise<void> {
   const text = await readFile(join(directory, OWNER_FILE), 'utf8');
-  if (text.endsWith(await signatureOf(file))) return;
+  if (text.endsWith(await trailerOf(file))) return;
   const hasDatabase = (await readdir(directory)).some((name) => name.endsWith('.mdb'));
   if (hasDatabase) await sleep(1.1 * STAT_INTERVAL_MS);
 }
 
-/** Directories that this thread has open: LMDB would share one environment between two stores. */
+/**
+ * The directories that this thread has open. If two stores opened the same directory, LMDB would
+ * give them one shared environment.
+ */
 const openDirectories = new Set<string>();
 
 /** Identifies a directory, which may have several paths through links and mounts. */
@@ -127,7 +130,7 @@ export class DirectoryLock {
   /** Makes this process the owner. Call it before the directory is read or written. */
   async claim(): Promise<void> {
     const opened = ` opened by process ${pid} on ${hostname()} at ${new Date().toISOString()}`;
-    const text = opened + (await signatureOf(this.#file));
+    const text = opened + (await trailerOf(this.#file));
     await this.#file.truncate(0);
     await this.#file.write(Buffer.concat([this.#ownerID, Buffer.from(text)]), 0, null, 0);
   }
@@ -146,9 +149,9 @@ export class DirectoryLock {
   }
 
   /**
-   * Throws `ERR_STORE_LOCKED` if this process is no longer the owner. Call it before a write is
-   * acknowledged, because a new owner may have read the directory earlier; and before a write that
-   * could overwrite what the new owner has written.
+   * Throws `ERR_STORE_LOCKED` if this process is no longer the owner. Call it before acknowledging
+   * a write, because a new owner may have read the directory without seeing that write. Also call
+   * it before any write that could overwrite a new owner's data.
    */
   check(): void {
     if (this.isOurs()) return;
@@ -161,7 +164,8 @@ export class DirectoryLock {
   }
 
   /**
-   * A cheaper {@link check} for appends: verifies that the owner file exists only once a second.
+   * A cheaper {@link check} for appends. It compares the owner ID on every call, but looks for a
+   * removed owner file only once a second.
    */
   checkAppend(): void {
     if (this.#owner.isDue() || !this.#hasOurID()) this.check();

@@ -39,8 +39,8 @@ export const TWO_TO_32 = 4_294_967_296;
 const MAX_RECORD_BYTES = TWO_TO_32 - 1;
 
 /**
- * What an error is about: a description, an entry's index, or a function that returns either. The
- * last two avoid building a string on every read.
+ * Names the data that an error refers to. It is a description, an entry's index, or a function that
+ * returns either. Passing an index or a function avoids building a string on every read.
  */
 export type Subject = string | number | (() => string | number);
 
@@ -96,8 +96,8 @@ export interface KeyedRecord {
 }
 
 /**
- * Writes version and checksum. The checksum includes the key, so that a record under a wrong key is
- * detected.
+ * Writes a record's version and checksum. The checksum also covers the key, which detects a record
+ * that is stored under the wrong key.
  */
 export function writeEnvelope(
   record: Uint8Array,
@@ -128,7 +128,8 @@ export function checkEnvelope(
     throw corrupt(what, `expected ${ENVELOPE_BYTES} bytes or more, got ${record.length}`);
   }
   const stored = getUint32(record, CHECKSUM);
-  // Later versions are mixed into the checksum, so a corrupt version byte cannot pass as newer.
+  // The checksum depends on the version, so a corrupt version byte is reported as corruption
+  // instead of as a record from a newer release.
   const actual = (crc32(record, ENVELOPE_BYTES, record.length, keySum) ^ (version - 1)) >>> 0;
   if (stored !== actual) {
     const actualHex = actual.toString(16);

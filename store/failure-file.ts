@@ -117,7 +117,7 @@ export class FailureFile implements DiskReport {
   /**
    * Opens the file, creating and preallocating it if needed.
    *
-   * @param isOurs false once another process has opened the directory
+   * @param isOurs returns false once another process has opened the directory
    */
   static async open(directory: string, isOurs: () => boolean): Promise<FailureFile> {
     const found = await readFailureFile(directory);
@@ -133,7 +133,10 @@ export class FailureFile implements DiskReport {
     return file;
   }
 
-  /** Returns the last measurement, refreshing it in the background because the disk may hang. */
+  /**
+   * Returns the free space as last measured. Measurements run in the background, because the disk
+   * may hang.
+   */
   freeBytes(): number | null {
     if (performance.now() >= this.#nextMeasurementMs) void this.#measure();
     return this.#freeBytes;
@@ -170,7 +173,10 @@ export class FailureFile implements DiskReport {
     await this.#file.close();
   }
 
-  /** Syncs only when the failure changes: start times need to survive only a process crash. */
+  /**
+   * Writes the history to the file. It syncs only if the failure has changed, because the start
+   * times need to survive a process crash but not a power loss.
+   */
   #persist(runs: RunHistory): Promise<void> {
     const needsSync = runs.failure !== this.#runs.failure;
     this.#runs = runs;

@@ -87,7 +87,7 @@ function parseConfigJSON(text: string): Configuration {
 }
 
 function readText(path: string): Promise<string> {
-  // Not imported, because browsers also load the package's root, which exports this module.
+  // A static import would break in browsers, which load this module through the package's root.
   const files =
     globalThis.process?.getBuiltinModule?.('node:fs/promises') ??
     needsNode('reading peers.json', "'new Configuration()'")();

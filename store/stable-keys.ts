@@ -186,7 +186,7 @@ export function readNumber(database: KeyRecords, key: Uint8Array): number {
 export function checkKeys(database: KeyRecords, keys: Iterable<Uint8Array>): void {
   for (const key of keys) {
     if (readValue(database, key) === undefined)
-      throw corrupt(describeKey(key), 'the key is listed but lookup fails');
+      throw corrupt(describeKey(key), 'the database lists the key, but cannot look it up');
   }
 }
 

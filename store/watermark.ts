@@ -18,8 +18,8 @@ const PAUSE_MS = 100;
 
 /**
  * A lower bound on the store's last acknowledged write. It is raised only after a write is synced,
- * so after a crash it may lag the data but never lead it. A watermark ahead of the data means that
- * writes were lost, and the store fails to open.
+ * so after a crash it may be behind the data, but never ahead of it. A watermark ahead of the data
+ * means that writes were lost, and the store fails to open.
  */
 export interface Watermark extends SegmentEnd {
   /** An LMDB transaction ID. */
@@ -115,7 +115,8 @@ export class WatermarkWriter {
     const { transaction, segment, last } = this.#mark;
     const text = JSON.stringify([transaction, segment, last]).padEnd(TEXT_BYTES);
     const { record } = encodeValue(KEY, utf8(text));
-    // Safe to ignore: a stale or corrupt watermark never prevents the store from opening.
+    // Errors are safe to ignore, because a stale or corrupt watermark never prevents the store from
+    // opening.
     await runDiskOperation(() => this.#file.write(record, 0, record.length, 0)).catch(() => {});
   }
 }

@@ -44,7 +44,10 @@ export class DatabaseFileSystem implements FileSystem {
     this.#lastNumber = Math.max(0, ...files.map(({ number }) => number));
   }
 
-  /** Loads the file list and deletes blocks orphaned by files that were removed while open. */
+  /**
+   * Loads the file list and deletes orphaned blocks. A file leaves its blocks behind if it is
+   * removed while open and its handle is never closed.
+   */
   static async open(database: Database): Promise<DatabaseFileSystem> {
     const files = await database.read<StoredFile[]>('files', (store) => store.getAll());
     const numbers = files.map(({ number }) => number).sort((a, b) => a - b);

@@ -4,7 +4,7 @@ import type { KeyedRecord } from '../entry-codec.ts';
 import { checkKeys, type KeyRecords } from '../stable-keys.ts';
 import { lockStore } from './tab-lock.ts';
 
-/** The version of {@link STORES}. */
+/** The version of the database schema, which {@link STORES} describes. */
 const FORMAT_VERSION = 1;
 
 /**
@@ -26,7 +26,10 @@ function promisifyRequest<T>(request: IDBRequest<T>): Promise<T> {
   });
 }
 
-/** Wraps an IndexedDB error with the context `failure`. `code` is the fallback error code. */
+/**
+ * Wraps an IndexedDB error, prefixing its message with `failure`. Uses `code` unless the error has
+ * a more specific one.
+ */
 function storeError(code: RaftErrorCode, failure: string, thrown: unknown): RaftError {
   const cause = asError(thrown);
   const make = (known: RaftErrorCode, reason: string) =>
@@ -38,7 +41,7 @@ function storeError(code: RaftErrorCode, failure: string, thrown: unknown): Raft
     case 'VersionError':
       return make(
         'ERR_STORE_VERSION',
-        `expected version ${FORMAT_VERSION} of the database, got a higher one: it was written by ` +
+        `the database version is higher than ${FORMAT_VERSION}: it was written by ` +
           'a newer release or another program',
       );
     case 'InvalidStateError':

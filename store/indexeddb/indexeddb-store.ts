@@ -121,7 +121,8 @@ export class IndexedDBStore
       store.getAll(IDBKeyRange.bound(first, end)),
     );
     this.recordReadLatency(startMs);
-    // The log has no gaps, so a short result means a concurrent deletion, possibly of `first`.
+    // The log has no gaps, so a short result means that entries were deleted during the read.
+    // `first` may be among them, so the remaining records cannot be matched to indexes.
     const isComplete = records.length === end - first + 1;
     const logs = collectRange(first, end, maxBytes, (index) => {
       const record = isComplete ? records[index - first] : undefined;

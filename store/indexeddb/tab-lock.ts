@@ -16,7 +16,7 @@ function acquireLock(locks: LockManager, name: string, signal: AbortSignal): Pro
  * `ERR_STORE_LOCKED` if the lock is held elsewhere.
  *
  * The browser releases the lock when the tab closes. A document that holds a lock is excluded from
- * the back/forward cache, so it cannot block its successor.
+ * the back/forward cache, so it cannot block the next page that the tab loads.
  *
  * Web Locks are unavailable in insecure contexts (plain HTTP from a remote host). In that case only
  * the owner ID in the database protects the store.

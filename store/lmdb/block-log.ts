@@ -27,7 +27,7 @@ type KeyRange = Parameters<BinaryDatabase['getKeys']>[0];
 
 const FORMAT = { key: utf8(FORMAT_KEY), record: utf8(STORE_FORMATS.newLMDBStore) };
 
-/** The key of a lookup, which lmdb-js copies before it returns. */
+/** A buffer that every lookup reuses for its key. lmdb-js copies the key before it returns. */
 const lookupKey = encodeUint64(0);
 const lookupKeyView = new DataView(lookupKey.buffer);
 
@@ -49,8 +49,10 @@ export class BlockLog {
   /** The block that was read last. */
   #cached: LogBlock | null = null;
   /**
-   * The entries that an unconfirmed transaction keeps, if it removes any. LMDB shows a transaction
-   * to readers shortly before it reports success, and may also show one that failed a later check.
+   * The indexes that survive the write in progress, or `null` if there is no such write or it only
+   * appends. Readers can see a transaction shortly before LMDB reports success, and can also see
+   * one that then failed a check. A block that such a write removed must not be reported as
+   * corrupt.
    */
   #keptByPendingWrite: readonly IndexRange[] | null = null;
 
@@ -93,7 +95,8 @@ export class BlockLog {
     const before = this.#summary;
     const { logs, root } = this.#environment;
     const isAppend = deleted.first > deleted.last && (batch.ranges[0]?.first ?? 0) > this.last;
-    // `commit` checks the owner, but any write other than an append reads or returns before then.
+    // `commit` also checks ownership, but that is early enough only for an append. Other writes
+    // read blocks first, and may return without committing.
     if (!isAppend) this.#environment.checkOwner();
     const replaced = isAppend ? [] : [deleted, ...batch.ranges];
     const kept = replaced.reduce(subtract, before.ranges);
@@ -106,7 +109,7 @@ export class BlockLog {
     let removedKeys: readonly Uint8Array[] = [];
     let { blocks } = batch;
     if (!isAppend) {
-      const cut = this.#blocksToCut(kept, after);
+      const cut = this.#blocksToRewrite(kept, after);
       const rest = cut.flatMap((block) =>
         intersect(kept, block).flatMap((part) => block.entries(part)),
       );
@@ -133,8 +136,11 @@ export class BlockLog {
     this.#keptByPendingWrite = null;
   }
 
-  /** Reads and verifies the blocks that a write keeps only in part, and must therefore rewrite. */
-  #blocksToCut(kept: readonly IndexRange[], after: LogSummary): LogBlock[] {
+  /**
+   * Reads and verifies the blocks that a write must rewrite, because it keeps only some of their
+   * entries.
+   */
+  #blocksToRewrite(kept: readonly IndexRange[], after: LogSummary): LogBlock[] {
     const cut = new Map<number, LogBlock>();
     const add = (index: number): void => {
       const block = this.#readBlock(index);
@@ -155,7 +161,10 @@ export class BlockLog {
     return range !== undefined && index < range.last && this.#keyAtOrAfter(index) !== index;
   }
 
-  /** Clears the cache, so that one read never mixes entries from before and after a write. */
+  /**
+   * Clears the cached block if a write is replacing entries, so that one read never mixes entries
+   * from before and after that write.
+   */
   #startRead(): void {
     if (this.#keptByPendingWrite !== null) this.#cached = null;
   }

@@ -45,7 +45,10 @@ export function intersect(ranges: readonly IndexRange[], bounds: IndexRange): In
   return parts;
 }
 
-/** Returns the parts of `ranges` that are outside `removed`, or `ranges` itself if all of it is. */
+/**
+ * Returns the parts of `ranges` that are outside `removed`. If nothing is removed, returns the same
+ * array.
+ */
 export function subtract(
   ranges: readonly IndexRange[],
   removed: IndexRange,

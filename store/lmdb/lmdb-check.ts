@@ -12,7 +12,10 @@ import {
 } from './lmdb-pages.ts';
 import { databaseOf, type Page, type PageReader } from './page-reader.ts';
 
-/** Unused pages beyond the end of the file. LMDB maps them, and crashes if there are too many. */
+/**
+ * The maximum number of pages that the meta page may claim beyond the end of the file. LMDB maps
+ * those pages, and crashes if there are too many.
+ */
 const MAX_UNWRITTEN_PAGES = 2 ** 20;
 const NUMBER_BYTES = 8;
 /** Flag for a tree with integer keys. */
@@ -72,7 +75,7 @@ class PageChecker {
     const isFree = tree === this.#file.meta.free;
     if (tree.flags !== (isFree ? INTEGER_KEYS : 0))
       throw pageError(`a tree has invalid flags ${tree.flags}`);
-    // No key is empty.
+    // Keys are never empty, so an empty key sorts before all of them.
     let last: Uint8Array = new Uint8Array(0);
     for await (const page of this.#file.pages(tree, rethrow)) {
       found.pages += this.#markUsed(page.number, 1);

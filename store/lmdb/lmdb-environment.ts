@@ -39,8 +39,8 @@ const RESERVED_MAP_BYTES = 2 ** 30;
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const;
 /**
- * With overlappingSync, an lmdb-js default, a commit is visible before it is durable. With
- * eventTurnBatching, a failed commit also causes an unhandled rejection.
+ * Turns off two lmdb-js defaults. `overlappingSync` would make a commit visible before it is
+ * durable, and `eventTurnBatching` would cause an unhandled rejection when a commit fails.
  */
 const SETTINGS = {
   overlappingSync: false,
@@ -274,8 +274,8 @@ export class LMDBEnvironment implements KeyDatabase {
    */
   async commit(queue: () => void, records: readonly KeyedRecord[]): Promise<void> {
     this.checkOwner();
-    // Detect the open file being overwritten by an older copy: the next transaction ID would hide
-    // it.
+    // Check now whether an older copy has overwritten the open file. This commit increments the
+    // transaction ID, which could hide the difference.
     const file = this.#file.path;
     const before = this.#lastTransaction();
     checkTransaction(file, before, this.#watermark.mark.transaction);
@@ -285,7 +285,8 @@ export class LMDBEnvironment implements KeyDatabase {
       const sizeBytes = records.reduce((sum, { record }) => sum + record.length, 0);
       throw await this.writeError(thrown, sizeBytes);
     }
-    // Read before checking ownership: a new owner's transaction may not be durable yet.
+    // Read the ID before checking ownership. Otherwise it could belong to a new owner's
+    // transaction, which may not be durable yet.
     const transaction = this.#lastTransaction();
     this.checkOwner();
     // LMDB takes the transaction ID from its lock file, and loses the write if that file is stale.

@@ -39,7 +39,10 @@ export function getProperty(value: unknown, name: string): unknown {
   return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined;
 }
 
-/** lmdb-js only reports "Commit failed", and attaches the reason as a rejecting promise. */
+/**
+ * Returns the cause of a failed commit. lmdb-js reports only "Commit failed", and attaches a
+ * promise that rejects with the cause.
+ */
 async function unwrapCommitError(thrown: unknown): Promise<Error> {
   try {
     await getProperty(thrown, 'commitError');
@@ -49,7 +52,10 @@ async function unwrapCommitError(thrown: unknown): Promise<Error> {
   return asError(thrown);
 }
 
-/** A disk that fills up in the middle of a write reports a short write, not ENOSPC. */
+/**
+ * Checks the free space directly, because a disk that fills up in the middle of a write reports a
+ * short write instead of ENOSPC.
+ */
 async function isDiskFull(path: string, neededBytes: number): Promise<boolean> {
   return (await freeBytes(path)) < Math.max(neededBytes, MIN_WRITE_BYTES);
 }

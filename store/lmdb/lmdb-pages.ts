@@ -94,7 +94,10 @@ function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Reads a uint64. Only corrupt values exceed 2^53, and after rounding they are still invalid. */
+/**
+ * Reads a uint64. A value above 2^53 is rounded. That is harmless, because such a value is corrupt
+ * and remains invalid after rounding.
+ */
 export function uint64At(bytes: Uint8Array, offset: number): number {
   return Number(viewOf(bytes).getBigUint64(offset, isLittleEndian));
 }
@@ -177,7 +180,8 @@ export function parseNodes(page: Uint8Array, number: number): PageNode[] {
     nodes.push({ key: page.slice(keyAt, dataAt), flags, sizeBytes: low, child, dataAt });
     lowest = Math.min(lowest, start);
   }
-  // LMDB writes the next entry in front of this offset.
+  // The header records where the free space ends, and LMDB writes the next entry just before that
+  // offset. It must therefore be the start of the lowest entry.
   if (lowest === HEADER_BYTES + view.getUint16(22, isLittleEndian)) return nodes;
   throw pageError(`page ${number} is corrupt: its free space boundary does not match its entries`);
 }

@@ -49,7 +49,7 @@ export interface Batch {
   readonly tracked: readonly number[];
 }
 
-/** Encodes consecutive entries, from `first`, as a block of `sizeBytes`. */
+/** Encodes consecutive entries, starting at index `first`, as a block of `sizeBytes` bytes. */
 function encodeBlock(first: number, logs: readonly Log[], sizeBytes: number): KeyedRecord {
   const last = first + (logs.length - 1);
   const bytes = allocate(KEY_BYTES + sizeBytes);
@@ -145,16 +145,17 @@ export class LogBlock implements IndexRange {
   }
 
   /**
-   * Returns whether the block holds `index`, and that entry's bytes are still as verified. They may
-   * not be once {@link entry} has returned a view of them, because its caller can modify the view.
+   * Returns true if the block holds `index` and the entry's bytes cannot have changed since they
+   * were verified. Once {@link entry} has returned a view of the bytes, its caller may have
+   * modified them.
    */
   canRead(index: number): boolean {
     return index >= this.first && index <= this.last && index > this.#lastShared;
   }
 
   /**
-   * Decodes an entry. The data of a large entry, or of the only one, is a view of the block, because
-   * allocating a copy would cost more than the rest of the read. See {@link canRead}.
+   * Decodes an entry. If the entry is large or is the block's only entry, its data is a view of the
+   * block, because a copy would cost more than the rest of the read. See {@link canRead}.
    */
   entry(index: number): Log {
     const record = this.#record;

@@ -18,7 +18,7 @@ export interface LogSummary {
   /** The commit index at the time of the last append. */
   readonly commitIndex: number;
   /**
-   * The indexes in the log: one range, unless the log has gaps. They are stored apart from the
+   * The indexes in the log: one range, unless the log has gaps. They are stored separately from the
    * blocks, so a corrupt block cannot look like a gap. Empty in a summary that 1.0.0-rc.2 wrote.
    */
   readonly ranges: readonly IndexRange[];

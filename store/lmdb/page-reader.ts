@@ -24,7 +24,7 @@ import {
   uint64At,
 } from './lmdb-pages.ts';
 
-/** Pages read before yielding to the event loop: about a millisecond. */
+/** The number of pages to read before yielding to the event loop. They take about 1 ms. */
 const READS_PER_TURN = 256;
 
 /** Called for each unreadable page or value, which is skipped unless the handler throws. */

@@ -6,7 +6,10 @@ import { describeBlock, LogBlock } from './log-block.ts';
 import { decodeSummary } from './log-summary.ts';
 import type { CorruptionHandler, PageReader } from './page-reader.ts';
 
-/** Consecutive entries that the log should contain. The range does not depend on a block's bytes. */
+/**
+ * Consecutive entries that the log should contain. The range comes from the keys and the summary,
+ * so it is known even if the block is corrupt or missing.
+ */
 export interface StoredBlock extends IndexRange {
   /**
    * Verifies the block, and returns entries `first` to `last`. Throws `ERR_STORE_CORRUPT` if it is
@@ -33,7 +36,10 @@ function missing(range: IndexRange): StoredBlock {
   return { ...range, read };
 }
 
-/** Yields the entries of the record under the key `last`, after any missing ones before them. */
+/**
+ * Yields the block that is stored under the key `last`. If expected entries before that block are
+ * missing, first yields a placeholder for each missing range.
+ */
 function* blocksUpTo(
   last: number,
   record: Uint8Array,

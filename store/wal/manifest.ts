@@ -85,9 +85,10 @@ async function hasSecondFrame(files: FileSystem, path: string, seed: number): Pr
 }
 
 /**
- * Throws `ERR_STORE_CORRUPT` if the unlisted files `names` prove that the manifest is stale.
- * `count` is the manifest's segment count. A crash can leave only segment `count + 1`, with a
- * single frame, because anything further is written after the manifest is updated.
+ * Throws `ERR_STORE_CORRUPT` if the manifest is stale. `names` are the files that it does not list,
+ * and `count` is its segment count. A crash can leave only one unlisted segment above `count`:
+ * number `count + 1`, with at most one frame. Any further data is written only after the manifest
+ * has been updated.
  */
 export async function checkManifestIsCurrent(
   files: FileSystem,
@@ -100,7 +101,7 @@ export async function checkManifestIsCurrent(
     const path = files.join(directory, name);
     const isNext = segmentNumber(name) === count + 1;
     if (isNext && !(await hasSecondFrame(files, path, checksumSeed(name)))) continue;
-    const detail = `expected it to list ${path}, but it ends at segment ${count}`;
+    const detail = `it ends at segment ${count} and does not list ${path}`;
     throw corrupt('the segment manifest', `${detail}: data.mdb was replaced by an older copy`);
   }
 }

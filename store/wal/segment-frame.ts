@@ -32,7 +32,10 @@ const LENGTH = 12;
 const SECTOR = 16;
 const COMMIT = 20;
 
-/** Derives a segment's checksum seed from its name, so stale data in a recycled file is invalid. */
+/**
+ * Derives a segment's checksum seed from its name. A recycled file gets a new name, so its old
+ * contents fail their checksums.
+ */
 export function checksumSeed(name: string): number {
   return crc32(utf8(name));
 }

@@ -202,7 +202,7 @@ export class SegmentLog {
       .map((range) => (range.last < from ? range : { ...range, last: from - 1 }));
   }
 
-  /** Starts a new segment with `logs`, after the ranges that are kept. */
+  /** Writes `logs` to a new segment, and commits a manifest that lists it after `kept`. */
   async #startSegment(
     kept: readonly Range[],
     logs: readonly Log[],

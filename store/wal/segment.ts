@@ -27,8 +27,9 @@ import {
 } from './segment-frame.ts';
 
 /**
- * Maximum zero-filled preallocation after a frame that extends the file. It at most doubles the
- * file, because every restart begins a new segment and a crash loop must not fill the disk.
+ * The maximum number of zero bytes to preallocate after a frame that extends the file.
+ * Preallocation is also limited to the file's current size, because every restart begins a new
+ * segment and a crash loop must not fill the disk.
  */
 const MAX_PREALLOCATE_BYTES = 256 << 10;
 /** The OS page size. Writing a partial page would force the kernel to read it first. */
@@ -36,7 +37,7 @@ const PAGE_BYTES = 4096;
 /** Spacing of the sparse offset index. Ten million 100-byte entries need about 250 KiB. */
 const OFFSET_STEP_BYTES = 64 << 10;
 /** Write buffers larger than this, or than a segment, are not reused. */
-const MAX_SPARE_BYTES = 16 << 20;
+const MAX_REUSED_BUFFER_BYTES = 16 << 20;
 /** Minimum read size, unless segments are smaller. */
 const MIN_READ_BYTES = 64 << 10;
 /** Maximum read size, unless a single entry is larger. */
@@ -73,7 +74,7 @@ class OffsetIndex {
     this.#offsets.push(offset);
   }
 
-  /** The offset from which to search for entry `index`. */
+  /** Returns the offset from which to scan for entry `index`. */
   before(index: number): number {
     let low = 0;
     let high = this.#indexes.length;
@@ -96,11 +97,11 @@ export class Segment {
   readonly #files: EditableFileSystem;
   readonly #seed: number;
   readonly #preallocateBytes: number;
-  readonly #maxSpareBytes: number;
+  readonly #maxReusedBufferBytes: number;
   readonly #minReadBytes: number;
   readonly #maxReadBytes: number;
   readonly #offsets: OffsetIndex;
-  /** Open while entries are appended. */
+  /** The file handle for appends, or `null` if the segment is not open for appending. */
   #file: EditableFile | null = null;
   #buffer = new Uint8Array(0);
   #end = 0;
@@ -110,7 +111,7 @@ export class Segment {
 
   constructor({ files, directory, segmentBytes }: SegmentOptions, name: string) {
     this.#preallocateBytes = Math.min(MAX_PREALLOCATE_BYTES, segmentBytes >> 3);
-    this.#maxSpareBytes = Math.min(MAX_SPARE_BYTES, segmentBytes + PAGE_BYTES);
+    this.#maxReusedBufferBytes = Math.min(MAX_REUSED_BUFFER_BYTES, segmentBytes + PAGE_BYTES);
     this.#minReadBytes = Math.min(MIN_READ_BYTES, segmentBytes);
     this.#maxReadBytes = Math.min(MAX_READ_BYTES, Math.max(MIN_READ_BYTES, segmentBytes));
     this.#offsets = new OffsetIndex(Math.min(OFFSET_STEP_BYTES, segmentBytes >> 3));
@@ -125,7 +126,7 @@ export class Segment {
     return this.#end;
   }
 
-  /** Opens the file for appending; overwrites the file of `spare` if there is one. */
+  /** Opens the file for appending. If there is a `spare` segment, renames and reuses its file. */
   async create(spare: Segment | null): Promise<void> {
     if (spare !== null) {
       await this.#files.rename(spare.path, this.path);
@@ -168,7 +169,8 @@ export class Segment {
     let writtenTo = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES;
     const shouldPreallocate = writtenTo > this.#writtenBytes && sizeBytes < this.#preallocateBytes;
     const zerosBytes = Math.min(this.#preallocateBytes, this.#writtenBytes);
-    if (shouldPreallocate) writtenTo += zerosBytes; // Preallocate: overwriting syncs faster than extending.
+    // Preallocate, because a write syncs faster if it does not extend the file.
+    if (shouldPreallocate) writtenTo += zerosBytes;
     const bytes = this.#takeBuffer(writtenTo - this.#end);
     writeFrame(logs, commitIndex, bytes, this.#end, this.#seed);
     await this.#file.write(bytes, this.#end);
@@ -264,7 +266,7 @@ export class Segment {
   }
 
   #takeBuffer(length: number): Uint8Array {
-    if (length > this.#maxSpareBytes) return new Uint8Array(length);
+    if (length > this.#maxReusedBufferBytes) return new Uint8Array(length);
     if (this.#buffer.length < length) this.#buffer = new Uint8Array(length);
     return this.#buffer.subarray(0, length);
   }
