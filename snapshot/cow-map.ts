@@ -21,8 +21,8 @@ interface Cell<K, V> {
 
 /**
  * Values that were overwritten since a snapshot, saved at the first write to each cell. They are
- * spread evenly over many maps: growing a single map of half a million blocked the event loop for
- * 38 ms.
+ * spread evenly over many maps: growing a single map of half a million entries blocked the event
+ * loop for 38 ms.
  */
 class Overwritten<K, V> {
   readonly #shards: (Map<Cell<K, V>, { readonly value: V }> | undefined)[] = [];
@@ -45,7 +45,7 @@ class Overwritten<K, V> {
   }
 }
 
-/** The part of a snapshot that its map writes to. */
+/** The state that a snapshot shares with its map, which saves overwritten values in it. */
 interface SnapshotState<K, V> {
   readonly epoch: number;
   readonly first: Cell<K, V> | null;
@@ -219,7 +219,10 @@ export class CowMap<K, V> implements Iterable<[K, V]> {
     return false;
   }
 
-  /** Leaves the cell's own pointers intact: a snapshot may start iterating at an unlinked cell. */
+  /**
+   * Removes a cell from the list. Its own pointers stay intact, because a snapshot may start
+   * iterating at an unlinked cell.
+   */
   #unlink(cell: Cell<K, V>): void {
     if (cell.previous !== null) cell.previous.next = cell.next;
     if (cell.next !== null) cell.next.previous = cell.previous;

@@ -38,7 +38,8 @@ export function createSinkStream(sink: SnapshotSink): Writable {
   const streams = sinkStreams.get(sink);
   if (streams !== undefined) {
     streams.push(stream);
-    // The failed snapshot is reported, so a stream without a listener need not crash the process.
+    // The node reports the failed snapshot, so an unhandled stream error need not crash the
+    // process.
     stream.on('error', () => {});
   }
   return stream;

@@ -9,7 +9,10 @@ import {
   type ValueLimits,
 } from './value-format.ts';
 
-/** Bounds the expansion of a small value that references the same arrays many times. */
+/**
+ * Limits the encoded size. A small value can expand enormously if it references the same arrays
+ * many times.
+ */
 const MAX_BYTES = 256 * 1024 * 1024;
 /**
  * After this many elements, containers are copied lazily as msgpackr reaches them, to avoid holding
@@ -197,8 +200,8 @@ export class Container {
     if (this.#depth > maxDepth)
       throw new UnsupportedValue(`more than ${maxDepth} levels of nesting`);
     this.#check.count(elements, elements);
-    // The depth limit catches small cycles. Detect large ones early, to avoid a copy at every
-    // level.
+    // The depth limit catches any cycle, but only after copying its containers at every level. That
+    // is expensive for a large container, so look for it among its ancestors now.
     if (elements <= this.#depth) return;
     for (let outer = this.#parent; outer !== null; outer = outer.#parent) {
       if (outer.#value !== this.#value) continue;
@@ -265,11 +268,11 @@ export class ValueValidator {
   }
 
   count(elements: number, sizeBytes: number): void {
-    const { maxElements: maxParts } = this.limits;
+    const { maxElements } = this.limits;
     this.#elementCount += elements;
     this.#minBytes += sizeBytes;
-    if (this.#elementCount > maxParts)
-      throw new UnsupportedValue(`more than ${maxParts} elements in total`);
+    if (this.#elementCount > maxElements)
+      throw new UnsupportedValue(`more than ${maxElements} elements in total`);
     if (this.#minBytes > MAX_BYTES)
       throw new UnsupportedValue(`more than ${MAX_BYTES} bytes in total`);
   }

@@ -172,27 +172,23 @@ describe('msgpackCodec', () => {
 
 describe('msgpackCodec.decode', () => {
   it.each([
-    ['8 million elements', 'dd 007a1200', 'at most 1000000 elements'],
-    [
-      'more elements than bytes',
-      'dc 0005 dc 0005 c0 c0 c0 c0',
-      'expected 10 elements, got only 10',
-    ],
-    ['1,001 levels', `${'91'.repeat(1001)} c0`, 'at most 1000 levels'],
+    ['8 million elements', 'dd 007a1200', 'more than 1000000 elements'],
+    ['more elements than bytes', 'dc 0005 dc 0005 c0 c0 c0 c0', '10 elements cannot fit in 10'],
+    ['1,001 levels', `${'91'.repeat(1001)} c0`, 'more than 1000 levels'],
     ['a msgpackr record', 'd4 72 40 91 a1 61 01', 'an extension of type 114'],
     ['a msgpackr set', 'd4 73 00 90', 'an extension of type 115'],
-    ['a non-string key', '81 90 01', 'as key'],
-    ['an oversized key', `81 da 3e81 ${'61'.repeat(16_001)} 01`, 'as key'],
+    ['a non-string key', '81 90 01', 'a key must be a string'],
+    ['an oversized key', `81 da 3e81 ${'61'.repeat(16_001)} 01`, 'a key must be a string'],
     ['a string that is not UTF-8', 'a3 ed a0 bd', 'UTF-8'],
     ['a byte order mark', 'a4 efbbbf 61', 'byte order mark'],
-    ['400,000 empty objects', `dd 00061a80 ${'80'.repeat(400_000)}`, 'at most 1000000 elements'],
+    ['400,000 empty objects', `dd 00061a80 ${'80'.repeat(400_000)}`, 'more than 1000000 elements'],
     [
       'a timestamp outside the Date range',
       'c7 0c ff 00000000 7fffffffffffffff',
-      'a timestamp in the Date range',
+      'is not a valid Date',
     ],
     ['truncated input', 'c6 ffffffff 00', 'expected 4294967295 more bytes, got 1'],
-    ['two values', '01 02', '1 bytes after it'],
+    ['two values', '01 02', '1 trailing bytes'],
     ['the reserved byte 0xc1', '91 c1', '0xc1'],
   ])('rejects %s', (_name, bytes, text) => {
     expect(() => decode(hex(bytes))).toThrow(text);
@@ -228,7 +224,7 @@ describe('msgpackCodec.decode', () => {
     const bytes = encode(valueWithElements(1_000_000));
     expect(decode(bytes)).toHaveLength(2);
     expect(() => encode(valueWithElements(1_000_001))).toThrow('more than 1000000 elements');
-    expect(() => decode(Buffer.concat([hex('91'), bytes]))).toThrow('at most 1000000 elements');
+    expect(() => decode(Buffer.concat([hex('91'), bytes]))).toThrow('more than 1000000 elements');
   });
 
   it('accepts a snapshot item that exceeds the size and depth limits for commands', async () => {

@@ -3,7 +3,10 @@ import type { ValueLimits } from './value-format.ts';
 import { writeValue } from './write-value.ts';
 
 export const COMMAND_LIMITS: ValueLimits = { maxDepth: 1000, maxElements: 1_000_000 };
-/** A snapshot item may be the entire state, with a maximally nested command several levels down. */
+/**
+ * Snapshot items have higher limits than commands. One item may hold the entire state, and may
+ * contain a command that is already at the nesting limit.
+ */
 const ITEM_LIMITS: ValueLimits = { maxDepth: 1200, maxElements: Number.POSITIVE_INFINITY };
 
 /**

@@ -62,6 +62,6 @@ function read(unpackr: Unpackr, bytes: Uint8Array, limits: ValueLimits): unknown
     ? mapsToObjects(asMaps.unpack(input))
     : unpackr.unpack(input);
   if (input.buffer.byteLength > MAX_RETAINED_BYTES) asObjects.unpack(NIL);
-  if (value === undefined) throw new MsgpackError('expected a value, got undefined');
+  if (value === undefined) throw new MsgpackError('the top-level value must not be undefined');
   return value;
 }

@@ -39,7 +39,7 @@ class ValueScanner {
   run(): { hasSpecialKey: boolean } {
     this.#value(0);
     const rest = this.#bytes.length - this.#offset;
-    if (rest > 0) throw new MsgpackError(`expected one value, got ${rest} bytes after it`);
+    if (rest > 0) throw new MsgpackError(`the value has ${rest} trailing bytes`);
     return { hasSpecialKey: this.#hasSpecialKey };
   }
 
@@ -83,7 +83,7 @@ class ValueScanner {
       this.#hasSpecialKey ||= isSpecialKey(this.#bytes, this.#offset - sizeBytes, this.#offset);
       if (length <= MAX_KEY_LENGTH) return;
     }
-    throw new MsgpackError(`expected a string of at most ${MAX_KEY_LENGTH} characters as key`);
+    throw new MsgpackError(`a key must be a string of at most ${MAX_KEY_LENGTH} characters`);
   }
 
   /** Returns the length in characters. */
@@ -98,7 +98,7 @@ class ValueScanner {
       throw new MsgpackError(`invalid UTF-8 in a string of ${sizeBytes} bytes`);
     }
     if (text.charCodeAt(0) !== BYTE_ORDER_MARK) return text.length;
-    throw new MsgpackError('expected a string, got one that begins with a byte order mark');
+    throw new MsgpackError('a string must not begin with a byte order mark');
   }
 
   #binary(sizeBytes: number): void {
@@ -117,28 +117,30 @@ class ValueScanner {
     } else if (isTime && sizeBytes === 12) {
       checkTime(this.#uint(4), (this.#uint(4) | 0) * 2 ** 32 + this.#uint(4));
     } else
-      throw new MsgpackError(`expected a timestamp or undefined, got an extension of type ${type}`);
+      throw new MsgpackError(
+        `an extension of type ${type} and ${sizeBytes} bytes is not supported`,
+      );
   }
 
   /** Checks the header of an array or an object. */
   #checkHeader(elements: number, depth: number): void {
     const { maxDepth } = this.#limits;
     if (depth > maxDepth)
-      throw new MsgpackError(`expected at most ${maxDepth} levels of nesting, got more`);
+      throw new MsgpackError(`the value has more than ${maxDepth} levels of nesting`);
     this.#count(elements);
     // Each element takes at least one byte. Keep a running total, so that nested headers cannot
     // claim the same bytes.
     this.#declared += elements;
     const { length } = this.#bytes;
     if (this.#declared < length) return;
-    throw new MsgpackError(`expected ${this.#declared} elements, got only ${length} bytes`);
+    throw new MsgpackError(`${this.#declared} elements cannot fit in ${length} bytes`);
   }
 
   #count(elements: number): void {
-    const { maxElements: maxParts } = this.#limits;
+    const { maxElements } = this.#limits;
     this.#elementCount += elements;
-    if (this.#elementCount <= maxParts) return;
-    throw new MsgpackError(`expected at most ${maxParts} elements, got more`);
+    if (this.#elementCount <= maxElements) return;
+    throw new MsgpackError(`the value has more than ${maxElements} elements`);
   }
 
   #uint(width: number): number {
@@ -177,9 +179,7 @@ function isSpecialKey(bytes: Uint8Array, start: number, end: number): boolean {
 
 function checkTime(nanoseconds: number, seconds: number): void {
   if (nanoseconds < 1e9 && Math.abs(seconds * 1000 + nanoseconds / 1e6) <= MAX_TIME_MS) return;
-  throw new MsgpackError(
-    `expected a timestamp in the Date range, got ${seconds} s and ${nanoseconds} ns`,
-  );
+  throw new MsgpackError(`a timestamp of ${seconds} s and ${nanoseconds} ns is not a valid Date`);
 }
 
 /**

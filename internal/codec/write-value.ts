@@ -28,7 +28,7 @@ const packr = new Packr({ useRecords: false, useToJSON: false });
 
 function pack(checked: unknown): Uint8Array {
   const { buffer, byteOffset, length } = packr.pack(checked, RESET_BUFFER_MODE);
-  // The `slice` of a Node `Buffer` would share its memory.
+  // Return a plain `Uint8Array`. Callers copy it with `slice`, which does not copy a `Buffer`.
   return new Uint8Array(buffer, byteOffset, length);
 }
 

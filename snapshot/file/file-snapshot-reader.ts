@@ -63,8 +63,8 @@ export async function readMetaFile(
 }
 
 /**
- * Yields a file's chunks, withholding the last until the checksum has been verified again. A bit
- * may have flipped since the first check, and the receiver could not detect it.
+ * Yields a file's chunks, and verifies the checksum again before yielding the last one. The file
+ * may have been corrupted since it was opened, which the receiver would have no way to detect.
  */
 async function* readVerifiedChunks(
   file: ReadableFile,
@@ -111,7 +111,9 @@ function prefetchChunk(
 
 /** A single-use stream of a file's chunks. Closes the file however the stream ends. */
 export class FileSnapshotReader extends ClosingReader {
-  /** The file, for worker threads; `null` if they cannot open it. */
+  /**
+   * Tells a worker thread how to read the file directly; `null` if worker threads cannot open it.
+   */
   readonly stateFile: StateFile | null;
   #isConsumed = false;
 

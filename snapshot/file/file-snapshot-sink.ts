@@ -263,7 +263,8 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     const { stateFile } = this.#init;
     try {
       await this.#flush();
-      // The kernel reports a disk error only once, so an earlier sync may have received it.
+      // Wait for the background sync and check its result. The kernel reports a disk error only
+      // once, so the final sync could succeed after that one has failed.
       await this.#syncing;
       await this.#drain();
       await stateFile.sync();
@@ -273,7 +274,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     }
   }
 
-  /** Length and checksum of the file. */
+  /** Returns the state file's size and checksum. */
   #fileSummary(): Omit<StateFile, 'path'> {
     return this.#written ?? { sizeBytes: this.#sizeBytes, crc: this.#checksum.digest() };
   }

@@ -30,7 +30,10 @@ import type { FileWorkers } from './state-file.ts';
 
 const TEMPORARY_SUFFIX = '.tmp';
 const OUR_TEMPORARY_NAME = /^\d+-\d+-\d+\.tmp$/;
-/** Files of at least this size are verified in a worker thread; smaller ones do not justify one. */
+/**
+ * Files of at least this size are verified in a worker thread; for smaller files, starting a thread
+ * is not worth the cost.
+ */
 const THREAD_CHECKSUM_MIN_BYTES = 8 * 1024 * 1024;
 
 /** Dependencies and tuning options for a {@link FileSnapshotStore}. */
@@ -80,7 +83,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
     this.#buffersPerSync = init.buffersPerSync;
   }
 
-  /** @internal `newFileSnapshotStore` on any file system. */
+  /** @internal Like `newFileSnapshotStore`, but works on any file system. */
   static async open(
     base: string,
     retain: number,
@@ -310,7 +313,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
 
   async #readMeta(name: string): Promise<StoredSnapshotMeta> {
     if (!/^[^/\\]+$/.test(name) || name === '.' || name === '..') {
-      const text = `expected a snapshot ID, got ${JSON.stringify(name)}`;
+      const text = `invalid snapshot ID ${JSON.stringify(name)}`;
       throw new RaftError('ERR_SNAPSHOT_NOT_FOUND', text);
     }
     const path = this.#fileSystem.join(this.#pathOf(name), 'meta.json');
@@ -353,7 +356,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
     const newer = new Set<string>();
     const oldestKept = (await this.#allSnapshots(newer))[this.#retain - 1];
     if (oldestKept === undefined) return;
-    // Select by name, or snapshots with corrupt metadata would never be reaped.
+    // Select by directory name. Otherwise snapshots with corrupt metadata would never be reaped.
     const old = (await this.#allByName()).filter((parsed) => newestFirst(oldestKept, parsed) < 0);
     for (const { id } of old) {
       const path = this.#pathOf(id);

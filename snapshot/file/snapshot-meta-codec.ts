@@ -31,8 +31,8 @@ function escapeAsGo(character: string): string {
 }
 
 /**
- * Matches the checksum after the cluster ID by shape rather than by key, so that a corrupt key
- * cannot disable verification.
+ * Matches the `MetaCRC` field that follows `ClusterID`. It matches the lengths of the two keys
+ * instead of their text, so that a corrupt key cannot disable verification.
  */
 const CHECKSUM = /(?<=,".{9}":"(?:[^"]|\\")*"),".{7}":".{8}"\}\s*$/;
 
@@ -76,8 +76,8 @@ const readBase64 = orNull(
 );
 
 /**
- * Requires every key: Go's files have no checksum, and a corrupt `Suffrage` key would otherwise
- * turn a non-voter into a voter.
+ * Reads a server. Every key is required, because Go's files have no checksum, and a corrupt
+ * `Suffrage` key would otherwise turn a non-voter into a voter.
  */
 const readServer: Validator<Server> = (name, value) => {
   const field = readGoObject(name, value);
@@ -134,8 +134,8 @@ export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   }
 }
 
-/** hashicorp/raft 1.0 added these keys together, so exactly one missing implies a corrupt key. */
-const MEMBER_KEYS = ['Version', 'Configuration', 'Servers', 'ConfigurationIndex'];
+/** hashicorp/raft 1.0 added these keys together. If exactly one is missing, that key is corrupt. */
+const VERSION_1_KEYS = ['Version', 'Configuration', 'Servers', 'ConfigurationIndex'];
 
 /**
  * Like {@link decodeSnapshotMeta}, but also requires the ID, term and index to match the directory
@@ -146,7 +146,7 @@ export function decodeNamedSnapshotMeta(name: string, text: string): StoredSnaps
   const stored = decodeSnapshotMeta(text);
   const { id, term, index } = stored.meta;
   if (id !== name) throw malformed(`expected ID ${name}, got ${JSON.stringify(id)}`);
-  const missing = MEMBER_KEYS.filter((key) => !new RegExp(`"${key}"`, 'i').test(text));
+  const missing = VERSION_1_KEYS.filter((key) => !new RegExp(`"${key}"`, 'i').test(text));
   if (missing.length === 1) throw malformed(`missing key ${missing}`);
   const parsed = parseSnapshotName(name);
   if (parsed === null || (parsed.term === term && parsed.index === index)) return stored;

@@ -11,7 +11,10 @@ import type { FSMModule } from './fsm-module.ts';
 /** The size and checksum of a snapshot's data. */
 export type FileSummary = Omit<StateFile, 'path'>;
 
-/** The snapshot could not be written. A result, because a cloned error would lose its code. */
+/**
+ * Reports that the snapshot could not be written. It is returned instead of thrown, because an
+ * error loses its code when it is cloned to the main thread.
+ */
 interface OutputFailure {
   readonly outputError: { readonly message: string; readonly code: string };
 }

@@ -110,7 +110,10 @@ export class BuildOutput {
     return { sizeBytes: this.#sizeBytes, crc: this.#checksum.digest() };
   }
 
-  /** Waits for pending writes first, because the process may reuse the descriptor immediately. */
+  /**
+   * Closes the file after pending writes have finished. The process may reuse the descriptor
+   * immediately, so a late write could reach another file.
+   */
   async close(): Promise<void> {
     await this.#lastWrite.catch(() => {});
     if (this.#fd !== null) closeSync(this.#fd);
@@ -134,7 +137,7 @@ export class BuildOutput {
     this.#bufferedBytes = 0;
     if (this.#fd === null) return this.#main.write(chunk);
     writeFileSync(this.#fd, chunk);
-    // Cancellation is delivered through the event loop.
+    // Yield to the event loop, so that a cancellation can arrive.
     await setImmediate();
     this.#main.signal.throwIfAborted();
   }

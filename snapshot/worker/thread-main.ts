@@ -88,7 +88,7 @@ async function initialBase(create: () => Promise<FSM>): Promise<RestorableSnapsh
   if (initialState !== undefined) {
     const { chunks, sizeBytes } = await initialState;
     const meta = { id: 'initial state', index: 0, term: 0, size: sizeBytes };
-    // Copies, because restore() may modify or keep what it reads.
+    // Pass copies, because restore() may modify or keep what it reads.
     return { meta, reader: Readable.from(chunks.map((chunk) => chunk.slice())) };
   }
   initialState = create().then(async (fsm) => {
@@ -96,14 +96,15 @@ async function initialBase(create: () => Promise<FSM>): Promise<RestorableSnapsh
     await persistFSM(fsm, memory);
     return memory;
   });
-  // Only a later build needs the result.
+  // Ignore a failure here: only later builds use the initial state, and they report the error.
   await initialState.catch(() => {});
   return null;
 }
 
 /**
- * An idle thread allocates nothing, so V8 could keep the discarded FSM until the next build. The
- * inspector collects this thread's garbage without a process-wide flag, and opens no port.
+ * Forces a garbage collection. An idle thread allocates nothing, so V8 could otherwise keep the
+ * discarded FSM until the next build. Using the inspector avoids a process-wide flag, and does not
+ * open a port.
  */
 export const releaseMemory: ThreadTasks['releaseMemory'] = async () => {
   const { Session } = await import('node:inspector/promises');
@@ -122,13 +123,19 @@ async function openStateFile({ path, crc }: StateFile): Promise<AsyncIterable<Ui
   return new FileSnapshotReader(await nodeFileSystem.open(path), crc);
 }
 
-/** piscina lets the thread crash if it cannot clone an error, for example because of its cause. */
+/**
+ * Copies only an error's message and stack. The thread crashes if piscina cannot clone an error,
+ * for example because its `cause` is not cloneable.
+ */
 function cloneableError(thrown: unknown): Error {
   const { message, stack } = asError(thrown);
   return Object.assign(new Error(message), { stack });
 }
 
-/** Favours the event loop when CPUs are scarce. Priorities are per thread only on Linux. */
+/**
+ * Lowers this thread's priority, so that the main thread runs first when CPUs are scarce. Only
+ * Linux has per-thread priorities.
+ */
 function lowerPriority(): void {
   if (platform !== 'linux') return;
   try {

@@ -6,9 +6,9 @@ import { asError } from '../../raft/errors.ts';
 import type { FileSummary, ThreadTasks } from './protocol.ts';
 
 /**
- * Node grants a thread that reaches its heap limit another 16 MiB while terminating it. If one
- * scavenge promotes more than that, the whole process aborts. A scavenge promotes at most a third
- * of the young generation.
+ * Keeps a thread that runs out of memory from aborting the whole process. Node gives such a thread
+ * another 16 MiB while terminating it, and aborts if one minor garbage collection moves more than
+ * that to the old generation. A collection moves at most a third of the young generation.
  */
 const YOUNG_GENERATION_MIB = 24;
 
@@ -45,7 +45,8 @@ export class SnapshotThread {
 
   /** Rejects if the runtime cannot create a thread. */
   static async start({ concurrentTasks, maxHeapMiB }: ThreadOptions): Promise<SnapshotThread> {
-    // Imported lazily: inside a bundle, the import would fail before the bundle check explains why.
+    // Import lazily. In a bundle, a static import would fail before `assertNotBundled` could report
+    // a clear error.
     const { Piscina } = await import('piscina');
     const hasInputType = process.execArgv.some((flag) => flag.startsWith('--input-type'));
     const pool = new Piscina({

@@ -40,7 +40,10 @@ export class WorkerBuilder implements SnapshotBuilder {
     return this.#thread.failure ?? this.#replacedMethod;
   }
 
-  /** The worker's FSM would not reproduce the effects of a method that the application patched. */
+  /**
+   * Returns an error if the application has replaced a method of the live FSM. The worker's FSM
+   * still has the original method, so its state could differ.
+   */
   #findReplacedMethod(): Error | null {
     for (const [name, method] of this.#originalMethods) {
       if (Reflect.get(this.#fsm, name) === method) continue;
@@ -143,7 +146,10 @@ function newResponder({ base, entries, sink }: SnapshotBuild) {
   };
 }
 
-/** Yields copies of bounded size: transferring a store's own buffer would detach it. */
+/**
+ * Yields the data in chunks of bounded size. Each is a copy, because transferring a store's own
+ * buffer to the worker thread would detach it.
+ */
 async function* transferableChunks(
   reader: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array<ArrayBuffer>, undefined> {

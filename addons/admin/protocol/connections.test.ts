@@ -218,15 +218,15 @@ describe('RequestServer with an untrusted client', () => {
 
 describe('FrameReader', () => {
   it.each([
-    ['4 million empty objects', [0xdd, 0, 0x3d, 0x09, 0], 0x80, /at most 16384 elements/],
+    ['4 million empty objects', [0xdd, 0, 0x3d, 0x09, 0], 0x80, /more than 16384 elements/],
     [
       'an extension followed by 4 million empty objects',
       [0xd4, 0x73, 0, 0xdd, 0, 0x3d, 0x09, 0],
       0x80,
       /an extension/,
     ],
-    ['deeply nested arrays', [0x91], 0x91, /at most \d levels/],
-    ['an object with too many keys', [0xdf, 0, 0x1e, 0x84, 0x80], 0xc0, /at most 16384 elements/],
+    ['deeply nested arrays', [0x91], 0x91, /more than \d levels/],
+    ['an object with too many keys', [0xdf, 0, 0x1e, 0x84, 0x80], 0xc0, /more than 16384 elements/],
   ])('rejects a frame with %s before decoding it', (_name, head, filling, text) => {
     const frame = new Uint8Array(9 + 4_000_005).fill(filling);
     new DataView(frame.buffer).setUint32(0, frame.length - 4);

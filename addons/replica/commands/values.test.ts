@@ -69,7 +69,7 @@ it('either rejects a value or replicates it unchanged, even through a snapshot',
 it('rejects an entry with too many elements before decoding them', () => {
   const entry = new Uint8Array(7 + 65_536).fill(0x80);
   entry.set([0xc1, 1, 0xdd, 0, 1, 0, 0]);
-  const cause = expect.objectContaining({ message: 'expected at most 4096 elements, got more' });
+  const cause = expect.objectContaining({ message: 'the value has more than 4096 elements' });
   expect(() => decodeEntry(entry)).toThrow(expect.objectContaining({ cause }));
 });
 

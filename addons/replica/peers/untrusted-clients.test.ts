@@ -78,7 +78,9 @@ describe('an untrusted client on the replica port', () => {
     });
     expect(() => decodeEntry(objects)).toThrow(
       expect.objectContaining({
-        cause: expect.objectContaining({ message: expect.stringMatching(/at most \d+ elements/) }),
+        cause: expect.objectContaining({
+          message: expect.stringMatching(/more than \d+ elements/),
+        }),
       }),
     );
     await expect(propose(...Array(60).fill(objects))).rejects.toThrow('before the last command');
