@@ -74,7 +74,10 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
   };
 }
 
-/** Reads a stopped node's log on top of `snapshot`, as startup would, but changes nothing. */
+/**
+ * Reads the log that follows `snapshot` in a stopped node's stores, as startup would, but changes
+ * nothing.
+ */
 export async function readStoppedLog(
   { logs, stable }: { readonly logs: LogStore; readonly stable: StableStore },
   snapshot: SnapshotMeta | null,

@@ -21,7 +21,7 @@ export function isEntryName(value: unknown): value is string {
   return typeof value === 'string' && ENTRY_NAME.test(value);
 }
 
-/** The entries that the FSM skips, see `Config.skipEntries`. */
+/** The entries that the FSM skips; see `Config.skipEntries`. */
 export class SkippedEntries {
   readonly #names: ReadonlySet<string>;
   readonly #indexes: ReadonlySet<number>;
@@ -42,7 +42,7 @@ export class SkippedEntries {
     else
       this.#logger.error(
         { entry: name },
-        'not skipping entry: skipEntries term or checksum mismatch',
+        'not skipping an entry: skipEntries lists its index, but with a different term or checksum',
       );
     return isSkipped;
   }
@@ -70,7 +70,8 @@ export class ApplyError extends RaftError {
   readonly entry: string;
 
   constructor(which: string, entry: string, cause: Error) {
-    // Wire format: peers parse the text up to the entry's name. See REMOTE_TEXTS in failure.ts.
+    // Do not reword this message: peers parse it up to the entry's name. See REMOTE_TEXTS in
+    // failure.ts.
     super('ERR_FSM_APPLY', `the state machine failed to apply ${which}: ${cause.message}`, {
       cause,
     });

@@ -26,7 +26,7 @@ import { assertNoSnapshotBuilder } from './ports/snapshot-builder.ts';
 
 /** Creates the error for a custom store that returned an invalid result. */
 export function invalidStoreResult(call: string, expected: string, result: unknown): RaftError {
-  const text = `expected store method ${call} to return ${expected}, got ${describe(result)}`;
+  const text = `store method ${call} must return ${expected}, got ${describe(result)}`;
   return new RaftError('ERR_INVALID_STORE_RESULT', text);
 }
 
@@ -135,7 +135,10 @@ export function checkComponents(
   }
 }
 
-/** Fails early: some of these are first called when a snapshot arrives, possibly months later. */
+/**
+ * Throws if an optional method is set to something other than a function. Some are first called
+ * when a snapshot arrives, so the mistake could otherwise go unnoticed for months.
+ */
 function checkOptionalMethods(name: string, machine: unknown): void {
   for (const method of optionalFSMMethods) {
     const value: unknown = Reflect.get(Object(machine), method) ?? null;
@@ -154,7 +157,8 @@ export const assertServerName: Validator<string> = (name, value) => {
   if (bytes.length > MAX_NAME_BYTES) {
     throwInvalid(name, `a string of at most ${MAX_NAME_BYTES} bytes`, text);
   }
-  // Other servers would decode a different string and not find it in the configuration.
+  // If UTF-8 encoding changes the string, other servers would not find the decoded name in the
+  // configuration.
   if (utf8ToString(bytes) !== text)
     throwInvalid(name, 'a string that round-trips through UTF-8', text);
   return text;

@@ -18,8 +18,9 @@ import type { Transport } from './ports/transport.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 
 /**
- * Returns false for term 1 with no recorded vote, a state that only bootstrap writes. If the log is
- * also empty, a crash interrupted the bootstrap and it can be retried. Go rejects the retry.
+ * Returns true if the node has a term above 1 or has voted. Only bootstrap writes term 1 without a
+ * vote. If the log is empty in that state, a crash interrupted the bootstrap, which can be retried.
+ * Go rejects the retry.
  */
 async function isBeyondBootstrap(stable: StableStore, term: number): Promise<boolean> {
   return term > 1 || (await readStoredBytes(stable, KEY_LAST_VOTE_CANDIDATE)) !== null;

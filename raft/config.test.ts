@@ -66,15 +66,15 @@ describe('validateConfig', () => {
     [{ diskTimeout: 4.9 }, 'DiskTimeout is too low'],
     [
       { restoreGracePeriod: -1 },
-      'expected RestoreGracePeriod in milliseconds, from 0 to 86400000, got -1',
+      'RestoreGracePeriod must be from 0 to 86400000 milliseconds, got -1',
     ],
     [
       { restoreGracePeriod: 6e10 },
-      'expected RestoreGracePeriod in milliseconds, from 0 to 86400000, got 60000000000',
+      'RestoreGracePeriod must be from 0 to 86400000 milliseconds, got 60000000000',
     ],
     [
       { electionTimeout: 1e9 },
-      'expected ElectionTimeout in milliseconds, up to 86400000, got 1000000000: convert Go durations from nanoseconds',
+      'ElectionTimeout must be at most 86400000 milliseconds, got 1000000000: convert Go durations from nanoseconds',
     ],
     [{ slowApplyThreshold: -1 }, 'SlowApplyThreshold is too low'],
     [

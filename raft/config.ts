@@ -315,13 +315,19 @@ const VALIDATORS: Readonly<Record<keyof Config, Validator<unknown>>> = {
   random: withMethods('next'),
 };
 
-/** One day. Catches Go durations passed by mistake: 100 ms in nanoseconds already exceeds it. */
+/**
+ * One day. This limit catches Go durations that were passed in nanoseconds: even 100 ms, written in
+ * nanoseconds, exceeds it.
+ */
 const MAX_ELECTION_TIMEOUT_MS = 86_400_000;
 
 /** The keys that a config may have. */
 const CONFIG_KEYS: readonly string[] = Object.keys(VALIDATORS);
 
-/** JavaScript callers can pass anything; NaN and strings would pass every comparison. */
+/**
+ * Checks the type of every field. JavaScript callers can pass anything, and the range checks would
+ * not reject NaN or a string.
+ */
 const checkTypes = withCode('ERR_INVALID_CONFIG', (name, config) => {
   checkObject(name, 'an object like the result of defaultConfig()', config);
   const misspelled = findMisspelled(Object(config), CONFIG_KEYS);
@@ -348,7 +354,7 @@ export function validateConfig(config: Config): void {
   if (config.heartbeatTimeout < 5) throw invalidConfig('HeartbeatTimeout is too low');
   if (config.electionTimeout < 5) throw invalidConfig('ElectionTimeout is too low');
   if (config.electionTimeout > MAX_ELECTION_TIMEOUT_MS) {
-    const text = `expected ElectionTimeout in milliseconds, up to ${MAX_ELECTION_TIMEOUT_MS}`;
+    const text = `ElectionTimeout must be at most ${MAX_ELECTION_TIMEOUT_MS} milliseconds`;
     throw invalidConfig(
       `${text}, got ${config.electionTimeout}: convert Go durations from nanoseconds`,
     );
@@ -362,7 +368,7 @@ export function validateConfig(config: Config): void {
   if ((config.slowApplyThreshold ?? 0) < 0) throw invalidConfig('SlowApplyThreshold is too low');
   const { restoreGracePeriod = DEFAULT_RESTORE_GRACE_MS } = config;
   if (restoreGracePeriod < 0 || restoreGracePeriod > MAX_ELECTION_TIMEOUT_MS) {
-    const text = `expected RestoreGracePeriod in milliseconds, from 0 to ${MAX_ELECTION_TIMEOUT_MS}`;
+    const text = `RestoreGracePeriod must be from 0 to ${MAX_ELECTION_TIMEOUT_MS} milliseconds`;
     throw invalidConfig(`${text}, got ${restoreGracePeriod}`);
   }
   if (config.leaderLeaseTimeout > config.heartbeatTimeout) {

@@ -142,7 +142,10 @@ export function hasCode(error: unknown, code: RaftErrorCode | SystemErrorCode): 
   return codeOf(error) === code;
 }
 
-/** True if the error or a cause has one of the codes. In an aggregate, every error must match. */
+/**
+ * True if the error or one of its causes has one of the codes. For an `AggregateError`, all of its
+ * errors must match.
+ */
 export function hasCause(error: unknown, codes: readonly string[]): boolean {
   if (!isError(error)) return false;
   // A sentinel has no cause, unless the application attached one while handling another failure.
@@ -171,7 +174,10 @@ export async function performStep<T>(
   }
 }
 
-/** Throws a state machine's return value if it is an error, as code ported from Go returns them. */
+/**
+ * Throws a state machine's return value if it is an error. Code that was ported from Go often
+ * returns errors instead of throwing them.
+ */
 export function throwIfError(returned: unknown): void {
   if (isError(returned)) throw returned;
 }

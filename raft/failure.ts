@@ -12,7 +12,10 @@ export type Reason = Omit<NodeFailure, 'timeMs'>;
 const MAX_CAUSES = 8;
 const DISK_FULL = ['ERR_STORE_FULL', 'ENOSPC', 'EDQUOT'];
 
-/** Summaries depend only on the code, because a state machine can throw any message. */
+/**
+ * The summary for each error code. A summary never quotes the error message, which may contain user
+ * data if a state machine threw it.
+ */
 const SUMMARIES: ReadonlyMap<string, string> = new Map<RaftErrorCode, string>([
   ['ERR_FSM_APPLY', 'the state machine failed to apply an entry'],
   ['ERR_FSM_RESTORE', 'the state machine failed to restore a snapshot'],
@@ -23,8 +26,9 @@ const SUMMARIES: ReadonlyMap<string, string> = new Map<RaftErrorCode, string>([
 ]);
 
 /**
- * Go's protocol carries only an error's message. Anchored patterns come first, because arbitrary
- * text may follow them.
+ * Maps a peer's error message to a code, because Go's protocol carries only the message. The
+ * anchored patterns come first, because the rest of those messages is arbitrary text that could
+ * match a later pattern.
  */
 const REMOTE_TEXTS: readonly (readonly [RegExp, RaftErrorCode])[] = [
   [/^the state machine failed to apply (?:entry (\d+@\d+:[0-9a-f]{8}))?/, 'ERR_FSM_APPLY'],
@@ -55,7 +59,7 @@ export function reasonOf(error: Error): Reason {
   if (error instanceof ApplyError) return newReason(error.code, detail, error.entry);
   const isFull = chain.some((one) => DISK_FULL.includes(codeOf(one)));
   if (isFull) return newReason('ERR_STORE_FULL', detail);
-  // Even the code of an application error may contain user data.
+  // Report only library and system codes. An application's error code may contain user data.
   const isKnown = error instanceof RaftError || 'syscall' in error;
   return newReason(chain.find(isCorruptionError)?.code ?? (isKnown ? codeOf(error) : ''), detail);
 }

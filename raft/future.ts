@@ -101,7 +101,6 @@ export class SettableFuture<T> implements IndexFuture<T> {
     return this.#error;
   }
 
-  /** Sets the index of the entry. */
   setIndex(index: number): void {
     this.#index = index;
   }
@@ -146,12 +145,18 @@ export class SettableFuture<T> implements IndexFuture<T> {
     });
   }
 
-  /** Lets the event loop turn first: a retry loop would otherwise never leave the microtask queue. */
+  /**
+   * Delivers the error in a later turn of the event loop. Otherwise a retry loop would run entirely
+   * in microtasks, and block timers and I/O.
+   */
   #deliverFailure(deliver: (error: Error) => void, error: Error): void {
     onNextTurn(this.#clock, () => deliver(error));
   }
 
-  /** Fails another async method of the future, with the same delay as the future itself. */
+  /**
+   * Returns a promise that rejects in a later turn of the event loop, as a failed future does.
+   * Subclasses use it in their own async methods.
+   */
   protected rejectNextTurn(error: unknown): Promise<never> {
     return rejectNextTurn(this.#clock, error);
   }

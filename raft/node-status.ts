@@ -84,9 +84,9 @@ export interface NodeStatus {
   /** The time the state machine has recently taken per entry, in milliseconds. */
   readonly applyMs: number;
   /**
-   * How long committed entries wait for the state machine, in milliseconds. This is the longer of
-   * two waits: that of the oldest pending entry, and that of the last entry applied in the past
-   * second.
+   * How long committed entries wait for the state machine, in milliseconds. It is the time that the
+   * oldest pending entry has waited so far. If the last entry was applied within the past second
+   * and waited longer, it is that entry's wait instead.
    */
   readonly applyLagMs: number;
   /** Recent append-to-commit latency in milliseconds; `null` on a follower or an idle leader. */
@@ -135,10 +135,13 @@ export interface NodeStatus {
 /** The sender of a rejected request. */
 export type RejectedPeer = NodeStatus['rejectedPeers'][number];
 
-/** How long a rejection is reported. Exceeds a leader's longest retry backoff. */
+/** How long a rejected peer stays in the status. This exceeds a leader's longest retry backoff. */
 export const REJECTION_WINDOW_MS = 30_000;
 
-/** Long enough for three restarts at Kubernetes' maximum backoff of five minutes. */
+/**
+ * How long a restart is counted. This is long enough for three restarts at Kubernetes' maximum
+ * backoff of five minutes.
+ */
 export const RESTART_WINDOW_MS = 15 * 60_000;
 
 /** The role of a replica whose node has not started. */

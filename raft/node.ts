@@ -78,8 +78,8 @@ export interface RaftNode {
    *
    * @param command the bytes for the FSM. `null` is Go's nil, which the FSM receives as empty
    * @param timeout how long the command may wait for a busy leader, in milliseconds; 0 for no
-   *   limit. Whatever the timeout, the call fails if waiting calls already hold 256 MiB, counting
-   *   512 extra bytes each. To limit the whole call, pass an `AbortSignal`
+   *   limit. Regardless of the timeout, the call fails if the waiting calls already hold 256 MiB.
+   *   Each call counts as its size plus 512 bytes. To limit the whole call, pass an `AbortSignal`
    * @returns the FSM's response. Errors, grouped by outcome:
    * - not applied, and never will be: {@link ErrNotLeader},
    *   {@link ErrLeadershipTransferInProgress}, {@link ErrEnqueueTimeout}, `ERR_COMMAND_TOO_LARGE`,

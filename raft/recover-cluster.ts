@@ -92,7 +92,7 @@ async function readLog(
   { logs, stable, snaps }: Pick<NodeDependencies, 'logs' | 'stable' | 'snaps'>,
   snapshot: SnapshotMeta | null,
 ): Promise<UsableLog> {
-  // Matches Go's message for an unreadable store.
+  // Read the last index first, so that an unreadable store fails with the same message as in Go.
   await recoveryStep('failed to find last log', () => logs.lastIndex());
   const { terms } = await readIntactTerms(logs, snapshot);
   const skipped = await recoveryStep('failed to list snapshots', () =>
@@ -114,10 +114,11 @@ function checkLoss(loss: DataLoss, isDurable: boolean, acceptDataLoss: boolean):
 }
 
 /**
- * Throws if a snapshot comes without its log and term, unless the caller has accepted the loss. A
- * wrong store path looks the same, and nothing shows how many entries followed the snapshot.
+ * Throws if the server has a snapshot but has lost its log and term, unless the caller has accepted
+ * the loss. The cause may be a wrong store path, and there is no way to tell how many entries
+ * followed the snapshot.
  */
-async function checkSnapshotAlone(
+async function checkSnapshotHasLog(
   { logs, stable, logger }: Pick<NodeDependencies, 'logs' | 'stable'> & { readonly logger: Logger },
   { index, term }: SnapshotMeta,
   acceptDataLoss: boolean,
@@ -233,7 +234,7 @@ export async function recoverCluster(
   };
   const { terms, loss } = await readLog(dependencies, snapshot);
   if (loss !== null) checkLoss(loss, durable !== null, acceptDataLoss);
-  else if (snapshot !== null) await checkSnapshotAlone(dependencies, snapshot, acceptDataLoss);
+  else if (snapshot !== null) await checkSnapshotHasLog(dependencies, snapshot, acceptDataLoss);
   await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
   await recoveryStep('failed to clear the database mark', () => forgetDatabases(dependencies));
   await mark('recovering');

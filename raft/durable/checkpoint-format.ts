@@ -64,7 +64,8 @@ export async function* requireFullSnapshot(
 ): AsyncGenerator<Uint8Array, void> {
   const { positions, rest } = await readCheckpoint(reader);
   if (positions === null) return yield* rest;
-  const text = 'expected a full snapshot, got a checkpoint, which omits the database contents';
+  const text =
+    'a full snapshot is required, but this is a checkpoint, which omits the database contents';
   throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
 }
 

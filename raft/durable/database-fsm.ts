@@ -7,7 +7,10 @@ import { type Log, LogType } from '../ports/log.ts';
 import { isItemized } from '../typed/state-item.ts';
 import { DATABASES, Database, type FSMWithDatabases } from './database.ts';
 
-/** Cached per durable FSM, so a node can detect by identity that another node still uses it. */
+/**
+ * The adapter of each durable FSM. Reusing the same adapter lets a node detect that another node is
+ * still using the FSM.
+ */
 const adapters = new WeakMap<DurableFSM, FSM>();
 
 /** Wraps a durable FSM in an `FSM` adapter; returns any other FSM unchanged. */
@@ -38,7 +41,7 @@ function newDatabaseFSM(fsm: DurableFSM): BatchingFSM & FSMWithDatabases {
     async restore(reader) {
       for await (const { length } of reader) {
         if (length > 0)
-          throw new Error('expected a Raft node checkpoint, got a replica checkpoint');
+          throw new Error('a Raft node cannot restore a checkpoint that a replica wrote');
       }
     },
     ...(hasMethod(fsm, 'checkCommand') && { checkCommand: fsm.checkCommand?.bind(fsm) }),

@@ -101,7 +101,7 @@ export class Database {
     const failure = `failed to read the position of ${this}`;
     const stored: unknown = (await storeStep(failure, () => this.#storage.position())) ?? null;
     if (stored === null || (typeof stored === 'string' && indexOf(stored) > 0)) return stored;
-    const text = 'expected position() to return the string last passed to applyBatch(), or null';
+    const text = 'position() must return the string last passed to applyBatch(), or null';
     throw new RaftError('ERR_INVALID_FSM_RESULT', `${text}, got ${describe(stored)}`);
   }
 
@@ -132,8 +132,9 @@ export interface Databases {
    */
   snapshot(isOutline?: boolean): MaybePromise<FSMSnapshot>;
   /**
-   * Stages the databases in a full snapshot without touching live state. Returns the in-memory part
-   * for `FSM.restore`, after which `used()` returns the staged databases.
+   * Reads a full snapshot and stages its databases, without changing the live state. Returns the
+   * in-memory part of the snapshot. Once `FSM.restore` has restored that part, `used()` returns the
+   * staged databases.
    */
   stage(reader: AsyncIterable<Uint8Array>): Promise<readonly Uint8Array[]>;
   /** Called once the in-memory state is restored and every database in use is swapped. */

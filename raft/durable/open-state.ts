@@ -8,7 +8,7 @@ type Chunks = AsyncIterable<Uint8Array>;
 export interface FullSnapshotOptions {
   /** Transforms the stream, both when it is measured and when it is read. */
   readonly convert?: ((chunks: Chunks) => Chunks) | undefined;
-  /** Measuring the size is aborted once this returns false. */
+  /** Polled while the snapshot's size is measured. Returning false aborts the measurement. */
   readonly isWanted?: () => boolean;
 }
 
@@ -34,7 +34,11 @@ export async function openState(
   return node?.fullSnapshots?.open(options) ?? openNewest(store, options);
 }
 
-/** Opens both readers up front, because an open snapshot stays readable after it is deleted. */
+/**
+ * Opens the newest stored snapshot. With `convert`, the snapshot is read twice: once to measure the
+ * converted size, and once by the caller. Both readers are opened first, so that they keep working
+ * if the snapshot is deleted in the meantime.
+ */
 async function openNewest(store: Store, { convert }: FullSnapshotOptions): Promise<OpenSnapshot> {
   const [newest] = await store.list();
   if (newest === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'there is no snapshot');

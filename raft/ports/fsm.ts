@@ -148,7 +148,7 @@ export function checkResponses(
   if (Array.isArray(results) && results.some(isPromiseLike)) {
     for (const result of results) catchRejection(result);
     const text =
-      'expected results from applyBatch(), got promises: await each entry before the next';
+      'applyBatch() must return results, not promises: await each entry before applying the next';
     throw new RaftError('ERR_INVALID_FSM_RESULT', text);
   }
   const count = Array.isArray(results) ? results.length : describe(results);
@@ -165,6 +165,6 @@ export function checkSnapshot(snapshot: unknown): FSMSnapshot {
   const { persist, release }: Partial<FSMSnapshot> = Object(snapshot);
   if (typeof persist === 'function' && typeof release === 'function')
     return snapshot as FSMSnapshot;
-  const text = 'expected FSM.snapshot() to return an object with persist() and release(), got';
+  const text = 'FSM.snapshot() must return an object with persist() and release(), got';
   throw new RaftError('ERR_INVALID_FSM_RESULT', `${text} ${describe(snapshot)}`);
 }

@@ -41,7 +41,8 @@ export interface WithRPCHeader {
 }
 
 abstract class RPCMessage implements WithRPCHeader {
-  // Only declared: V8 is ten times slower when a base class defines a field for ten subclasses.
+  // `declare` avoids defining the field in this base class. V8 is ten times slower when ten
+  // subclasses share one field definition.
   /** The header; Go embeds it. */
   declare readonly rpcHeader: RPCHeader;
   constructor(header: Partial<RPCHeader> | undefined) {

@@ -25,7 +25,7 @@ export interface SnapshotBuild {
   readonly signal: AbortSignal;
 }
 
-/** When the node compares a build with the live FSM. */
+/** Limits that determine when the node verifies a build by comparing it with the live FSM. */
 export interface VerificationLimits {
   /** A build is verified if its base snapshot and its entries' data total less than this. */
   readonly maxInputBytes: number;
@@ -52,12 +52,15 @@ export interface SnapshotBuilder {
 }
 
 /**
- * Keyed by identity, so a copy or proxy of an FSM has no builder. A wrapper can change the state in
- * ways that the builder's own instance would not reproduce.
+ * The builder of each FSM. A copy or proxy of the FSM deliberately has none, because a wrapper can
+ * change the state in ways that the builder's own instance would not reproduce.
  */
 const builders = new WeakMap<object, SnapshotBuilder>();
 
-/** Copies and proxies do inherit this property, which is how {@link assertNotWrapped} finds them. */
+/**
+ * Marks an FSM that has a builder. Copies and proxies also have this property, which is how
+ * {@link assertNotWrapped} detects them.
+ */
 const HAS_BUILDER = Symbol('has a snapshot builder');
 
 /** Makes the node that runs `fsm` take its snapshots with `builder`. */
@@ -81,7 +84,10 @@ export function assertNoSnapshotBuilder(name: string, machine: unknown): void {
   );
 }
 
-/** Throws for a copy or proxy of an FSM with a builder, which may rely on the builder's isolation. */
+/**
+ * Throws if `fsm` is a copy or proxy of an FSM with a builder. The copy has no builder, but its
+ * snapshots may be correct only if no commands are applied while they are written.
+ */
 export function assertNotWrapped(fsm: FSM): void {
   if (!(HAS_BUILDER in fsm) || builders.has(fsm)) return;
   throw invalidArgument(

@@ -228,7 +228,10 @@ export async function newestSnapshot(
   return (await snaps.list())[0] ?? null;
 }
 
-/** Names a snapshot as Go does. Unique unless two at the same index start in one millisecond. */
+/**
+ * Names a snapshot as Go does. The name is unique unless two snapshots with the same term and index
+ * start in the same millisecond.
+ */
 export function snapshotName(term: number, index: number, wallMs: number): string {
   return `${term}-${index}-${wallMs}`;
 }

@@ -185,8 +185,8 @@ export type RestoreMark = 'none' | 'storing' | 'restoring';
 export const RESTORING = stableRecord('Restoring', oneOf('none', 'storing', 'restoring'), 'none');
 
 /**
- * The state machines whose databases belong to these stores and may be overwritten at startup, or
- * `recovering` while `recoverCluster` is modifying them.
+ * The names of the state machines whose databases belong to these stores. Startup may overwrite
+ * those databases. While `recoverCluster` is modifying them, the value is `recovering` instead.
  */
 export const DATABASES = stableRecord<readonly string[] | 'recovering'>(
   'Databases',
@@ -219,7 +219,10 @@ export interface RecoveryRequest {
   readonly hasBegun: boolean;
   /** True if the state comes from a backup snapshot, which is written after this request. */
   readonly isRestore?: boolean | undefined;
-  /** Set if a snapshot is corrupt or missing, and the operator gave up the entries after this index. */
+  /**
+   * Set if a snapshot is corrupt or missing, and the operator has accepted the loss of all entries
+   * after this index.
+   */
   readonly acceptLossAfter?: number | undefined;
 }
 

@@ -7,8 +7,9 @@ import { checkSnapshot, type FSM, type FSMSnapshot } from './fsm.ts';
 import { snapshotBuilderOf } from './snapshot-builder.ts';
 
 /**
- * The number of calls to a watched `snapshot()` that no node made directly. All nodes share it: a
- * node that counts another node's call only pauses its commands unnecessarily.
+ * Counts the calls to a watched `snapshot()` that did not come directly from a node. All nodes
+ * share this counter. That is safe: at worst, a node sees another node's call and pauses its own
+ * commands unnecessarily.
  */
 let indirectCalls = 0;
 

@@ -19,7 +19,10 @@ interface BufferIsRestoredAsUint8Array {
   parseItem: unknown;
 }
 
-/** A lookup, unlike a conditional type, still accepts a machine whose item type is generic. */
+/**
+ * The lookup table for {@link BufferCheck}. A conditional type would be simpler, but would reject a
+ * state machine whose item type is generic.
+ */
 interface Requirements {
   [other: string]: unknown;
   buffer: BufferIsRestoredAsUint8Array;

@@ -37,7 +37,7 @@ async function* gunzip(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
     throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', 'reading a gzipped snapshot requires Node.js');
   }
   try {
-    // Iterating the output throws any error in the pipeline.
+    // The callback can ignore errors, because iterating over the output throws them.
     yield* stream.pipeline(chunks, zlib.createGunzip(), () => {});
   } catch (error) {
     const isZlibError = String(Object(error).code).startsWith('Z_');

@@ -28,7 +28,10 @@ export interface Codec {
 
 /** The first byte of a snapshot. */
 const FORMAT = 1;
-/** First bytes up to this value are reserved for future formats. Others indicate a foreign FSM. */
+/**
+ * A first byte up to this value is reserved for future formats. A higher one means that another
+ * kind of FSM wrote the snapshot.
+ */
 const MAX_FORMAT = 7;
 const HEADER_BYTES = 4;
 /** Bytes collected before they are written to the sink. */

@@ -17,7 +17,7 @@ export function checkItems(items: unknown): void {
   const isIterable = Symbol.iterator in Object(items) || Symbol.asyncIterator in Object(items);
   // A string or bytes would be stored character by character.
   if (!isIterable || typeof items === 'string' || ArrayBuffer.isView(items)) {
-    const text = `expected snapshot() to return items, such as an array, got ${describe(items)}`;
+    const text = `snapshot() must return items, such as an array, got ${describe(items)}`;
     throw new RaftError('ERR_INVALID_FSM_RESULT', text);
   }
 }

@@ -44,8 +44,8 @@ export interface TypedStateMachine<Command, Response, Item> {
   snapshot(): MaybePromise<SnapshotItems<Item>>;
   /**
    * Declares that later commands never modify the result of `snapshot`, including anything inside
-   * its items. Commands can then be applied while a large snapshot is encoded. If they do modify
-   * it, they take effect twice after a restore. Default: false.
+   * its items. Commands can then be applied while a large snapshot is encoded. If a later command
+   * does modify the result, that command takes effect twice after a restore. Default: false.
    */
   readonly immutableItems?: boolean;
   /**

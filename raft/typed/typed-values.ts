@@ -61,7 +61,8 @@ export function checkParsed<T>(method: 'parseCommand' | 'parseItem', value: unkn
 }
 
 /**
- * A boolean result is suspect only for objects: a parser may legitimately map "on" or 1 to true.
+ * True for an object or array. A parser that returns a boolean for such a value has probably only
+ * validated it, whereas converting a primitive such as "on" or 1 to true is legitimate.
  */
 function isStructured(value: unknown): boolean {
   return typeof value === 'object' && value !== null;

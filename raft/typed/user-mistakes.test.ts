@@ -48,7 +48,7 @@ describe('restore', () => {
 });
 
 it.each(['{"a":1}', utf8('state')])('rejects a snapshot() that returns %o', async (state) => {
-  await expect(fsmWith({ snapshot: () => state }).snapshot()).rejects.toThrow(/to return items/);
+  await expect(fsmWith({ snapshot: () => state }).snapshot()).rejects.toThrow(/must return items/);
 });
 
 it.each([

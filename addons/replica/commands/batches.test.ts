@@ -115,7 +115,7 @@ describe('a machine with applyBatch', () => {
 
   it.each([
     ['expected 2, got 1', [1]],
-    ['got promises', [1, Promise.resolve(2)]],
+    ['not promises', [1, Promise.resolve(2)]],
   ])('stops the replica on invalid responses: %s', async (text, responses) => {
     const { fsm } = await start({ '': { ...list(), applyBatch: () => responses } });
     expect(() => fsm.applyBatch(logsOf([command(1), command(2)]))).toThrow(text);

@@ -65,7 +65,7 @@ describe('checkpoints versus full snapshots', () => {
       await servers.write(leader);
       const { meta, reader } = await leader.stored();
       const error = await servers.time.error(leader.raft.restore(meta, reader));
-      expect(error?.message).toContain('expected a full snapshot, got a checkpoint');
+      expect(error?.message).toContain('a full snapshot is required, but this is a checkpoint');
       await leader.restart();
       await servers.expectAppliedExactlyOnce();
     },

@@ -67,7 +67,7 @@ describe('storing the position atomically with the data', () => {
       leader.newFSM = (database) => Object.assign(database.fsm(), { position: () => got });
       await expect(leader.restart()).rejects.toMatchObject({
         code: 'ERR_INVALID_FSM_RESULT',
-        message: expect.stringContaining('expected position() to return the string'),
+        message: expect.stringContaining('position() must return the string'),
       });
     },
   );

@@ -113,7 +113,7 @@ describe('a node with a faulty FSM', () => {
       await time.result(raft.apply(utf8('x')));
       const error = await time.error(raft.snapshot());
       expect(error?.message).toMatch(
-        /^failed to start snapshot: (on purpose|expected FSM\.snapshot\(\) to return .*, got)/,
+        /^failed to start snapshot: (on purpose|FSM\.snapshot\(\) must return .*, got)/,
       );
       expect(await time.error(raft.apply(utf8('y')))).toBeNull();
       await cluster.close();

@@ -171,7 +171,7 @@ describe('startup with a faulty store', () => {
       const subject = await startSingleNode();
       const thrown = await restartWithFault(subject, method, fault);
       expect(thrown).toBeInstanceOf(RaftError);
-      const text = new RegExp(`expected store method ${method}\\(.*\\) to return .*, got `);
+      const text = new RegExp(`store method ${method}\\(.*\\) must return .*, got `);
       expect(thrown).toHaveProperty('message', expect.stringMatching(text));
       await restartHealthy(subject);
       expect(subject.node.applied).toEqual(['a', 'b', 'c']);

@@ -104,7 +104,7 @@ describe('early validation', () => {
   it('rejects promises as batch results', () => {
     const log = { index: 1, term: 1, type: LogType.LogCommand, appendedAt: ZERO_TIME };
     const logs = [{ ...log, data: bytes, extensions: null }];
-    expect(() => checkResponses(logs, [Promise.resolve()])).toThrow(/got promises/);
+    expect(() => checkResponses(logs, [Promise.resolve()])).toThrow(/not promises/);
   });
 
   it('rejects a string written to an in-memory snapshot sink', async () => {
