@@ -8,7 +8,7 @@ export class AssertionError extends Error {
 }
 
 /**
- * Throws if `condition` is false. `message` should state the expected and actual values; pass a
+ * Throws if `condition` is false. `message` should say what went wrong; pass a
  * function if building it on every call would be slow.
  */
 export function assert(condition: boolean, message: string | (() => string)): asserts condition {

@@ -175,7 +175,7 @@ export class RaftError extends Error {
 
   /**
    * @param code the error code, such as "ERR_NOT_LEADER"
-   * @param message what was expected and what happened
+   * @param message what went wrong
    * @param options the underlying `cause`, if any
    */
   constructor(code: RaftErrorCode, message: string, options?: ErrorOptions) {

@@ -73,10 +73,10 @@ describe('Decoder', () => {
   });
 
   it.each([
-    ['cf 0020000000000000', /within 2\^53-1/],
-    ['cf ffffffffffffffff', /within 2\^53-1/],
-    ['d3 ffe0000000000000', /within 2\^53-1/],
-    ['d3 8000000000000000', /within 2\^53-1/],
+    ['cf 0020000000000000', /outside the safe range/],
+    ['cf ffffffffffffffff', /outside the safe range/],
+    ['d3 ffe0000000000000', /outside the safe range/],
+    ['d3 8000000000000000', /outside the safe range/],
     ['ca 3f800000', /expected a whole number, got 0xca/],
     ['cb 3ff0000000000000', /expected a whole number, got 0xcb/],
     ['a1 31', /expected a whole number, got 0xa1/],

@@ -228,7 +228,7 @@ export class Decoder {
     const end = this.#advance(width);
     for (let at = end - width; at < end; at += 1) value = value * 256 + (this.#bytes[at] ?? 0);
     if (!Number.isSafeInteger(value)) {
-      throw new MsgpackError(`expected a number within 2^53-1 of 0, got about ${value}`);
+      throw new MsgpackError(`integer ${value} is outside the safe range`);
     }
     return value;
   }

@@ -113,7 +113,7 @@ export class Encoder {
   /** Encodes a signed Go integer. The sign bit can widen it: 200 needs an int16. */
   int(value: number): void {
     if (!Number.isSafeInteger(value)) {
-      throw new MsgpackError(`expected a whole number within 2^53-1 of 0, got ${value}`);
+      throw new MsgpackError(`${value} is not a safe integer`);
     }
     if (value >= -32 && value <= 0x7f) this.byte(value);
     else if (value >= -0x80 && value < 0x80) this.#number(0xd0, value, 1);
