@@ -84,7 +84,7 @@ async function readKey(flags: ConnectionFlags, path: string): Promise<Buffer> {
   try {
     return await readPEM(flags, path);
   } catch (error) {
-    const text = `expected --tls-key to be the path of a readable file, got ${codeOf(error)}`;
+    const text = `--tls-key must be the path of a readable file (${codeOf(error)})`;
     throw new RaftError('ERR_INVALID_ARGUMENT', text);
   }
 }
@@ -93,7 +93,7 @@ async function openLayer(flags: ConnectionFlags): Promise<StreamLayer> {
   const { tlsCa: ca, tlsCert: cert, tlsKey: key, tlsServerName: serverName } = flags;
   if ((ca ?? cert ?? key ?? serverName) === undefined) return newTCPStreamLayer(UNUSED_PORT, null);
   if (ca === undefined || cert === undefined || key === undefined) {
-    const text = 'expected --tls-ca, --tls-cert and --tls-key together, got only some of them';
+    const text = 'TLS requires all of --tls-ca, --tls-cert and --tls-key';
     throw new RaftError('ERR_INVALID_ARGUMENT', text);
   }
   const options = {

@@ -57,7 +57,7 @@ it('throws NotADataDirectory when a compacted log has no snapshot directory', as
   await compactedNode();
   await rm(join(directory, 'snapshots'), { recursive: true });
   for (const path of [directory, join(directory, 'raft')]) {
-    await expect(verify(path)).rejects.toThrow(/starts at 5, .*expected a directory "snapshots"/);
+    await expect(verify(path)).rejects.toThrow(/starts at 5, .*no directory "snapshots"/);
     await expect(verify(path)).rejects.toThrow(NotADataDirectory);
   }
 });
@@ -77,7 +77,7 @@ it("rejects another application's database and accepts an unused store", async (
 it('rejects a path that contains no data directory, or several', async () => {
   const nowhere = join(directory, 'none');
   await expect(verify(nowhere)).rejects.toThrow(`expected a directory, got ${nowhere}`);
-  await expect(verify(directory)).rejects.toThrow(/expected data\.mdb or snapshots in .*neither/);
+  await expect(verify(directory)).rejects.toThrow(/found neither data\.mdb nor snapshots in/);
   await compactedNode();
   await compactedNode('other');
   const two = /expected the data directory of one node, got .*other.*, .*raft/;

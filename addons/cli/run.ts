@@ -52,7 +52,7 @@ Exit codes: 0 success; 1 problem found or check failed; 2 usage or I/O error;
 3 cluster not accepting writes; 4 outcome of a change unknown.`;
 
 const SYSTEM_ERROR_MESSAGES = new Map([
-  ['ENOENT', 'expected a file or directory that exists'],
+  ['ENOENT', 'no such file or directory'],
   ['ENOTDIR', 'expected a directory, got a file'],
   ['EISDIR', 'expected a file, got a directory'],
   ['ENOSPC', 'the disk is full, so the write did not complete'],

@@ -32,7 +32,7 @@ export async function withStores<T>(
   work: (stores: Stores) => Promise<T>,
 ): Promise<T> {
   if (store === undefined) {
-    throw new NotADataDirectory('expected the log of a server, got only snapshots');
+    throw new NotADataDirectory('the directory contains only snapshots and no log');
   }
   const first = await openStore(store);
   let second = first;

@@ -233,8 +233,8 @@ export async function verify(directory: string): Promise<VerifyResult> {
   const first = log?.runs[0]?.first ?? 0;
   if (places.snapshots === null && findings.length === 0 && first > 1) {
     throw new NotADataDirectory(
-      `the log in ${path} starts at ${first}, so earlier entries are in a snapshot: expected a ` +
-        `directory "snapshots" in ${directory} or beside it, found none; pass the directory that ` +
+      `the log in ${path} starts at ${first}, so earlier entries are in a snapshot, but there is ` +
+        `no directory "snapshots" in ${directory} or beside it: pass the directory that ` +
         'contains both',
     );
   }

@@ -39,7 +39,7 @@ export class GossipKeys {
    */
   set(keys: readonly (Uint8Array | string)[]): void {
     if (!Array.isArray(keys)) throwInvalidSecret('keys', 'an array', keys);
-    if (keys.length === 0) throw new GossipError('ERR_GOSSIP_KEY', 'expected a key, got none');
+    if (keys.length === 0) throw new GossipError('ERR_GOSSIP_KEY', 'at least one key is required');
     this.#keys = keys.map(parseGossipKey);
   }
 

@@ -110,7 +110,7 @@ function resolveIdentity({
   if (peers === undefined) {
     if (isDisklessWorker({ id })) return { id, address: address ?? '', peers: null };
     if (id !== '' && address !== undefined) return { id, address, peers: null };
-    throw invalidConfig(`expected an ID and an address, got "${id}" and ${address}`);
+    throw invalidConfig('id and address are required unless peers is set');
   }
   const all = new Map(Object.entries(peers));
   const own = all.get(id);

@@ -24,16 +24,14 @@ const browser: Platform = {
   // Lets the application show its local state immediately, even when offline.
   config: (store) => ({ restoreCommittedLogs: isCommitTracking(store) }),
   async openStore() {
-    throw invalidConfig(
-      'data directories are not supported in browsers: expected a store, got none',
-    );
+    throw invalidConfig('data directories are not supported in browsers: set the store option');
   },
   async openStream() {
-    throw invalidConfig('a browser cannot listen: expected a stream layer as stream, got none');
+    throw invalidConfig('a browser cannot listen: set the stream option to a stream layer');
   },
   writeArchive: null,
   async openDiscovery() {
-    throw invalidConfig('a browser cannot gossip: expected join, got discover');
+    throw invalidConfig('a browser cannot gossip: use join instead of discover');
   },
 };
 

@@ -109,7 +109,9 @@ describe('a replica with a custom store and stream layer', () => {
     const noData = node.startReplica({ cluster: 'test', id: 'a', peers, machine });
     await expect(noData).rejects.toThrow('set either data (a directory) or store');
     const voter = { cluster: 'test', id: 'a', peers, machine, voter: true };
-    await expect(browser.startReplica({ ...voter, data: 'a' })).rejects.toThrow('expected a store');
+    await expect(browser.startReplica({ ...voter, data: 'a' })).rejects.toThrow(
+      'set the store option',
+    );
     await expect(browser.startReplica({ ...voter, store })).rejects.toThrow('a stream layer');
     const alone = browser.startReplica({ cluster: 'test', id: 'a', peers, machine, stream, store });
     await expect(alone).rejects.toThrow('only voters can bootstrap a cluster');

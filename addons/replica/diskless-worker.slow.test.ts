@@ -73,12 +73,12 @@ it('rejects invalid diskless worker options and use of the reserved ID prefix', 
   const worker = { cluster: 'test', join: ['127.0.0.1:1'], voter: false } as const;
   const start = (changes: object) =>
     startReplica({ ...worker, machine: replicatedMap(), ...changes });
-  await expect(start({ id: 'w' })).rejects.toThrow('expected no id');
+  await expect(start({ id: 'w' })).rejects.toThrow('do not set id');
   await expect(start({ voter: undefined })).rejects.toThrow('set voter: false');
-  await expect(start({ join: [] })).rejects.toThrow('the address of a replica in join');
-  await expect(start({ machine: durableMap(data) })).rejects.toThrow('got a durable one');
+  await expect(start({ join: [] })).rejects.toThrow('join must list the address of a replica');
+  await expect(start({ machine: durableMap(data) })).rejects.toThrow('not durable');
   await expect(start({ join: ['localhost'] })).rejects.toMatchObject({
     code: 'ERR_INVALID_ADDRESS',
   });
-  await expect(start({ id: 'quorate/worker/1', data })).rejects.toThrow('an ID without the prefix');
+  await expect(start({ id: 'quorate/worker/1', data })).rejects.toThrow('the reserved prefix');
 });

@@ -53,7 +53,7 @@ it('replaces gossip keys atomically', async () => {
   await using replica = await start(await freeAddress(), { discover });
   const common = { name: 'b', label: 'orders', bind: '127.0.0.1:0', logger: silentLogger };
   await using other = await createGossip({ ...common, secretKeys: [newKey] });
-  expect(() => replica.setSecretKeys([])).toThrow('expected a key, got none');
+  expect(() => replica.setSecretKeys([])).toThrow('at least one key is required');
   expect(() => replica.setSecretKeys([newKey, 'AAAA'])).toThrow('16, 24 or 32 bytes');
   await expect(other.join([bind])).rejects.toThrow('failed to join any member');
   replica.setSecretKeys([newKey]);

@@ -106,7 +106,7 @@ function quorumLost(cluster: ClusterView): Finding {
   };
 }
 
-/** Refers to the runbook instead of `recover`, which would cause split brain during a partition. */
+/** Never suggest `recover` here: during a partition it causes split brain. Refer to the runbook. */
 function conditionalRecovery(cluster: ClusterView): Advice[] {
   const { servers, counts } = cluster;
   const mayHaveNewerLog = servers.some(({ condition }) =>

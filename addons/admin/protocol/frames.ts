@@ -144,7 +144,7 @@ export class FrameReader {
     }
     const text =
       head.getUint32(0) === HTTP
-        ? 'expected the Raft port, got one that speaks HTTP'
+        ? 'this port speaks HTTP: use the Raft port'
         : `expected a frame of at most ${maxBytes} bytes, got ${sizeBytes}`;
     throw new RaftError('ERR_MALFORMED_MESSAGE', text);
   }

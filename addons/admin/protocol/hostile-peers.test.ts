@@ -175,7 +175,7 @@ describe('RequestClient with a hostile server', () => {
     servers[0]?.handler?.drained();
     await ask('b', result(3));
     await clock.sleep(11_000);
-    await expect(ask('b', result(4))).rejects.toThrow('expected b to read within 10000 ms');
+    await expect(ask('b', result(4))).rejects.toThrow('b did not read within 10000 ms');
     expect(servers).toMatchObject([{ isOpen: false }]);
   });
 

@@ -76,7 +76,7 @@ class OutboundConnection implements StreamHandler {
     const nowMs = this.#clock.monotonicMs();
     // A server that sends but never reads seems alive, while every new request stays in memory here.
     if (nowMs - (this.#congestedSinceMs ?? nowMs) > MAX_CONGESTED_MS) {
-      const text = `i/o timeout: expected ${this.#address} to read within ${MAX_CONGESTED_MS} ms`;
+      const text = `i/o timeout: ${this.#address} did not read within ${MAX_CONGESTED_MS} ms`;
       this.destroy(new RaftError('ERR_TRANSPORT_TIMEOUT', text));
     }
     if (this.#failure !== null) return Promise.reject(this.#failure);
@@ -156,7 +156,7 @@ class OutboundConnection implements StreamHandler {
   #handleTimeout(id: number, timeoutMs: number): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
-    const text = `i/o timeout: expected a response from ${this.#address} within ${timeoutMs} ms`;
+    const text = `i/o timeout: no response from ${this.#address} within ${timeoutMs} ms`;
     const error = new RaftError('ERR_TRANSPORT_TIMEOUT', text);
     this.#pending.delete(id);
     pending.response.reject(error);

@@ -104,7 +104,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
   }
 
   timedOut(silenceMs: number): void {
-    const text = `i/o timeout: it stalled mid-message for ${silenceMs} ms`;
+    const text = `i/o timeout: the client stalled mid-message for ${silenceMs} ms`;
     this.#closeWithWarning(new RaftError('ERR_TRANSPORT_TIMEOUT', text));
   }
 

@@ -106,7 +106,7 @@ export class AdminServer {
     const handler = this.#handlers.get(kind);
     if (handler === undefined) {
       const what = this.#target.status().isReplica ? 'an older release' : 'a newRaft() node';
-      const text = `expected a known request, got one of kind ${kind}: this is ${what}`;
+      const text = `unknown request kind ${kind}: this server is ${what}`;
       throw new RaftError('ERR_MALFORMED_MESSAGE', text);
     }
     if (handler.permission === 'admin' && caller.permission !== 'admin') {

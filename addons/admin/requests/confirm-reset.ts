@@ -57,7 +57,7 @@ export function confirmResetHandler(target: AdminTarget): Handler {
       if (now.configurationIndex < index && hasMajorityWithout(id, now, index)) return null;
       await sleep(clock, POLL_INTERVAL_MS);
     }
-    const text = `expected a majority of the voters to respond without ${id}, got fewer`;
+    const text = `without ${id}, fewer than a majority of the voters responded`;
     throw new RaftError('ERR_RESET_REJECTED', `${text}, or the membership has just changed`);
   });
 }

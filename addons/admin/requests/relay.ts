@@ -79,7 +79,7 @@ export class Relay {
     const { name, permission, hasToken } = caller;
     const address = this.#addressOf(id);
     if (this.#inProgress[permission] >= MAX_IN_PROGRESS) {
-      const text = `expected at most ${MAX_IN_PROGRESS} concurrent relayed requests, got more`;
+      const text = `too many concurrent relayed requests: the limit is ${MAX_IN_PROGRESS}`;
       throw new RaftError('ERR_RESOURCE_EXHAUSTED', text);
     }
     const client = this.#clients[hasToken ? 'token' : permission];
@@ -117,6 +117,6 @@ export class Relay {
     const member = this.#target.status().members.find((server) => server.id === id);
     const address = member?.address ?? this.#target.peers?.get(id);
     if (address !== undefined) return address;
-    throw new RaftError('ERR_UNKNOWN_PEER', `expected a member ID, got ${id}`);
+    throw new RaftError('ERR_UNKNOWN_PEER', `no member has the ID ${id}`);
   }
 }

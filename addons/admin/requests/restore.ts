@@ -125,12 +125,13 @@ async function isUnused({ logs }: AdminTarget): Promise<boolean> {
 
 async function openUpload({ snapshots, transport, status }: AdminTarget): Promise<Upload> {
   if (transport === undefined || status().isReplica) {
-    throw invalidArgument('expected a newRaft() node, got a replica');
+    throw invalidArgument('only a newRaft() node can be restored while it runs, not a replica');
   }
   const sink = await snapshots.create(SnapshotVersionMax, 0, 0, new Configuration(), 0, transport);
   if (isReadableSnapshotSink(sink)) return new Upload(sink);
   await sink.cancel();
-  const text = 'expected a snapshot store whose sinks have read(): call raft.restore() instead';
+  const text =
+    'the sinks of this snapshot store have no read() method: call raft.restore() instead';
   throw invalidConfig(text);
 }
 

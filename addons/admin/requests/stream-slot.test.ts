@@ -36,7 +36,7 @@ it('releases the stream on shutdown only after the active request finishes', asy
   const slot = new StreamSlot(clock);
   const stream = await slot.open('one', 'alice', make);
   await slot.use('one', Counted, async () => {
-    await expect(slot.use('one', Counted, nothing)).rejects.toThrow('one request at a time');
+    await expect(slot.use('one', Counted, nothing)).rejects.toThrow('still in progress');
     clock.advance(2 * STREAM_EXPIRY_MS);
     await slot.close();
     expect(stream.releases).toBe(0);

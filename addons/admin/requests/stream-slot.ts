@@ -95,7 +95,7 @@ export class StreamSlot {
     if (held?.name !== name || !(stream instanceof type)) {
       throw streamError('the transfer has ended: it timed out, or the server restarted');
     }
-    if (held.expiry === null) throw streamError('expected one request at a time, got two');
+    if (held.expiry === null) throw streamError('the previous request is still in progress');
     held.expiry.cancel();
     held.expiry = null;
     return await this.#work(held, () => work(stream));

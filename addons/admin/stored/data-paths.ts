@@ -114,7 +114,7 @@ export async function findDataPaths(directory: string): Promise<DataPaths> {
   if (snapshots.length > 1) throw multipleNodesError(directory, snapshots);
   if (stores.length === 0 && snapshots.length === 0) {
     if (unreadable.length > 0) throw unreadable[0];
-    const text = `expected ${DATA_FILE} or ${SNAPSHOTS} in ${directory} or below it, found neither`;
+    const text = `found neither ${DATA_FILE} nor ${SNAPSHOTS} in ${directory} or below it`;
     throw new NotADataDirectory(`${text}: pass the data directory of a node`);
   }
   return { stores, snapshots: snapshots[0] ?? null, unreadable };

@@ -102,7 +102,7 @@ export function addRestore({ command, terminal }: Program): void {
         throw new Failure(Exit.CannotRun, '--tokens-above needs a directory, got an address');
       }
       if (flags.skipSave && flags.saveTo !== undefined) {
-        throw new Failure(Exit.CannotRun, 'expected either --save-to or --skip-save, got both');
+        throw new Failure(Exit.CannotRun, '--save-to and --skip-save cannot be used together');
       }
       const restore = async (path: string): Promise<void> => {
         if (isAddress(target)) {

@@ -25,9 +25,9 @@ function inUse(path: string): NotADataDirectory {
 }
 
 /** Creates the error for snapshots that are stored elsewhere or in another format, not corrupt. */
-export function snapshotsNotFound(expected: string, advice = ''): NotADataDirectory {
+export function snapshotsNotFound(problem: string, advice = ''): NotADataDirectory {
   return new NotADataDirectory(
-    `${expected}, found none: pass the directory that contains both the log and the ` +
+    `${problem}: pass the directory that contains both the log and the ` +
       'snapshots. If the service has its own snapshot store, as Vault has, replace the server ' +
       `instead (docs/migration/mixed-clusters.md#replace-a-server)${advice}`,
   );
@@ -104,8 +104,8 @@ export class GoDirectory {
     const stable = this.#atMostOne(stores.filter(({ values }) => values.has('CurrentTerm')));
     if (stable !== undefined) return { logs, stable };
     throw new NotADataDirectory(
-      `expected a raft-boltdb or raft-wal store with a current term in ${this.#path} or ` +
-        "below it, found none: pass a Go server's data directory",
+      `found no raft-boltdb or raft-wal store with a current term in ${this.#path} or ` +
+        "below it: pass a Go server's data directory",
     );
   }
 
@@ -125,7 +125,7 @@ export class GoDirectory {
     const path = goStores[0] ?? found[0];
     if (path !== undefined) return path;
     throw snapshotsNotFound(
-      `expected a directory "${SNAPSHOTS}" in ${this.#path} or below it`,
+      `found no directory "${SNAPSHOTS}" in ${this.#path} or below it`,
       '. If the server has never had a snapshot, create that directory',
     );
   }

@@ -40,10 +40,9 @@ function realPath(path: string): string {
 
 function checkTarget(from: string, to: string, unfinished: string): void {
   if (realPath(to).startsWith(join(realPath(from), sep))) {
-    throw new NotADataDirectory(`expected a target outside of ${from}, got ${to}`);
+    throw new NotADataDirectory(`the target ${to} must be outside ${from}`);
   }
-  if (existsSync(to))
-    throw new NotADataDirectory(`expected a target that does not exist, got ${to}`);
+  if (existsSync(to)) throw new NotADataDirectory(`the target ${to} already exists`);
   if (existsSync(unfinished)) {
     throw new NotADataDirectory(
       `${unfinished} exists: another import is running or was killed. Choose another target`,
@@ -112,7 +111,7 @@ async function copySnapshots(from: string, to: string, report: Report) {
   const { good, bad } = await readSnapshots(from);
   const [first] = bad;
   if (first !== undefined && good.length === 0 && !bad.some(hasGoSnapshotFile)) {
-    throw snapshotsNotFound(`expected meta.json and state.bin in ${dirname(first.path)}`);
+    throw snapshotsNotFound(`found no meta.json and state.bin in ${dirname(first.path)}`);
   }
   for (const { path, error } of bad) {
     // Go deletes old snapshots file by file, so a crash can leave a partial one.
@@ -160,7 +159,7 @@ async function copyLog(
   for (const log of from.entries()) {
     if (snapshot === undefined && log.index > last + 1) {
       const lacking = `${from.path} lacks the entries ${last + 1} to ${log.index - 1}`;
-      throw snapshotsNotFound(`${lacking}: expected a snapshot that has them`);
+      throw snapshotsNotFound(`${lacking}, and no snapshot has them`);
     }
     const isAfterGap = last > 0 && log.index !== last + 1;
     if (isAfterGap && (log.index <= last || log.index > covered + 1)) {
@@ -192,7 +191,7 @@ async function convert(source: GoDirectory, to: string, report: Report, name: St
   // An unrecognized log looks empty, but may hold acknowledged entries.
   if (logs === undefined) {
     throw new NotADataDirectory(
-      `expected entries beside ${stable.path}, found none: the log may be corrupt, elsewhere, or ` +
+      `found no log entries beside ${stable.path}: the log may be corrupt, elsewhere, or ` +
         'in an unsupported format. If it really is empty, run the Go server until it stores an entry',
     );
   }

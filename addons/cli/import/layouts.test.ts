@@ -81,16 +81,16 @@ async function simulateVaultSnapshot(snapshot: string): Promise<void> {
 }
 
 it.each<[string, (snapshot: string) => Promise<void>]>([
-  ['expected a directory "snapshots"', (one) => rm(dirname(one), { recursive: true })],
+  ['found no directory "snapshots"', (one) => rm(dirname(one), { recursive: true })],
   ['lacks the entries 1 to 5', (one) => rm(one, { recursive: true })],
-  ['expected meta.json and state.bin', simulateVaultSnapshot],
+  ['found no meta.json and state.bin', simulateVaultSnapshot],
 ])('does not report missing snapshots as corruption: %s', async (text, change) => {
   const { from, snapshot, convert } = await layOut();
   await change(snapshot);
   const refusal = convert();
   await expect(refusal).rejects.toThrow(NotADataDirectory);
   await expect(refusal).rejects.toThrow(from);
-  await expect(refusal).rejects.toThrow(/found none.*as Vault has/);
+  await expect(refusal).rejects.toThrow(/: pass the directory .*as Vault has/);
   await expect(refusal).rejects.toThrow(text);
 });
 

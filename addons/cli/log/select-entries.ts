@@ -82,7 +82,7 @@ async function* entriesIn(
   }
   const { stores } = await findDataPaths(directory);
   if (stores.length === 0) {
-    throw new NotADataDirectory(`expected a log in ${directory}, found only snapshots`);
+    throw new NotADataDirectory(`${directory} contains only snapshots and no log`);
   }
   for (const path of stores) yield* readQuorateEntries(path, onCorruption);
 }

@@ -48,7 +48,7 @@ async function permittedKinds(layer: StreamLayer, address: string): Promise<numb
     client.call(address, { kind, body: encodeBody(params), timeoutMs: GENEROUS_MS }).then(
       () => false,
       ({ code, message }) =>
-        code === 'ERR_PERMISSION_DENIED' || message.includes('a known request'),
+        code === 'ERR_PERMISSION_DENIED' || message.includes('unknown request kind'),
     );
   const permitted = [];
   for (let kind = 1; kind < 128; kind += 1) {

@@ -12,7 +12,7 @@ it.each([
   ['restore FILE FILE', 2, 'expected a directory, got a file'],
   ['backup DIR DIR', 2, 'neither a regular file nor a pipe'],
   ['inspect DIR', 2, 'to back up a data directory, run "npx --no-install quorate backup'],
-  ['reset NEW', 2, 'expected a file or directory that exists: '],
+  ['reset NEW', 2, 'no such file or directory: '],
   ['restore DIR NEW', 2, 'expected a backup file, got the directory'],
 ])('rejects "quorate %s" with exit code %i and message: %s', async (line, code, expected) => {
   const directory = await temporaryDirectory(onTestFinished);

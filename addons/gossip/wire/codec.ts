@@ -91,7 +91,7 @@ export function decodeMapMessage(type: number, from: Decoder): MapMessage {
     case MessageType.Error:
       return readError(from);
     default:
-      throw malformed(`expected a known type byte, got ${type}`);
+      throw malformed(`unknown message type ${type}`);
   }
 }
 

@@ -47,7 +47,7 @@ describe('packet decoding limits', () => {
   it('rejects nested compression, excessive compression ratios and output over 64 KiB', () => {
     const full = userPart(new Uint8Array(1400));
     expect(decodePacket(packed(full), plain)).toHaveLength(1);
-    expect(() => decodePacket(packed(packed(full)), plain)).toThrow('known type');
+    expect(() => decodePacket(packed(packed(full)), plain)).toThrow('unknown message type');
     const bomb = packed(userPart(new Uint8Array(20_000)));
     expect(() => decodePacket(bomb, plain)).toThrow('after decompression');
     const sealed = encrypt(keyring, bomb, utf8(''));

@@ -15,7 +15,7 @@ export const ENCRYPTION_BYTES = NONCE_END + TAG_BYTES;
 /** Encrypts `text` with the primary key. `associated` is authenticated but not sent. */
 export function encrypt(keyring: Keyring, text: Uint8Array, associated: Uint8Array): Uint8Array {
   const [key] = keyring.keys;
-  if (key === undefined) throw new GossipError('ERR_GOSSIP_KEY', 'expected a key, got none');
+  if (key === undefined) throw new GossipError('ERR_GOSSIP_KEY', 'at least one key is required');
   const nonce = keyring.cipher.randomBytes(NONCE_BYTES);
   const sealed = keyring.cipher.seal(key, nonce, text, associated);
   return concatBytes([Uint8Array.of(VERSION), nonce, sealed]);

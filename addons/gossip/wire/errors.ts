@@ -26,7 +26,7 @@ export class GossipError extends Error {
 
   /**
    * @param code the error code, such as "ERR_GOSSIP_DECRYPT"
-   * @param message what was expected and what happened
+   * @param message what went wrong
    * @param options the underlying `cause`, if any
    */
   constructor(code: GossipErrorCode, message: string, options?: ErrorOptions) {

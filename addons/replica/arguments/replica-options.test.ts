@@ -108,14 +108,14 @@ describe.each([
   });
 
   it.each<[string, object]>([
-    ['expected data or store, got both', { data: 'data' }],
-    ['expected peers, join or discover, got none', { peers: undefined, address: 'a:1' }],
-    ['expected peers or join, got both', { join: [] }],
-    ['expected peers or discover, got both', { discover: {} }],
-    ['expected peers or address, got both', { address: 'a:1' }],
-    ['expected join or discover, got both', { peers: undefined, join: [], discover: {} }],
-    ['expected an ID and an address, got "a" and undefined', { peers: undefined, join: [] }],
-    ['got "a:1" twice', { peers: { a: 'a:1', b: 'a:1' } }],
+    ['data and store cannot be used together', { data: 'data' }],
+    ['one of peers, join or discover is required', { peers: undefined, address: 'a:1' }],
+    ['peers and join cannot be used together', { join: [] }],
+    ['peers and discover cannot be used together', { discover: {} }],
+    ['peers and address cannot be used together', { address: 'a:1' }],
+    ['join and discover cannot be used together', { peers: undefined, join: [], discover: {} }],
+    ['id and address are required unless peers is set', { peers: undefined, join: [] }],
+    ['more than one peer has the address "a:1"', { peers: { a: 'a:1', b: 'a:1' } }],
     ['config has no key "timeout"', { config: { timeout: 1 } }],
     ['config has no key "preVoteDisabled"', { config: { preVoteDisabled: true } }],
     ['maxCommandSize must be at least 4096', { config: { maxCommandSize: 10 } }],
@@ -153,7 +153,7 @@ describe('replica options', () => {
 
   it('rejects tls combined with a custom stream layer', async () => {
     const tls = { ca: 'ca', cert: 'cert', key: 'key' };
-    await expect(startOnPort({ tls })).rejects.toThrow('expected tls or stream, got both');
+    await expect(startOnPort({ tls })).rejects.toThrow('tls and stream cannot be used together');
   });
 
   it('treats undefined values as omitted', async () => {

@@ -218,7 +218,7 @@ function checkPeers({ id = '', peers = {} }: AnyOptions): void {
   const reserved = [id, ...Object.keys(peers)].find((one) => isDisklessWorker({ id: one }));
   if (reserved !== undefined) {
     throw invalidConfig(
-      `expected an ID without the prefix "${DISKLESS_WORKER_PREFIX}", got "${reserved}"`,
+      `ID "${reserved}" starts with the reserved prefix "${DISKLESS_WORKER_PREFIX}"`,
     );
   }
   const known = Object.values(peers);
@@ -227,9 +227,7 @@ function checkPeers({ id = '', peers = {} }: AnyOptions): void {
   }
   const duplicate = known.find((one, position) => known.indexOf(one) < position);
   if (duplicate !== undefined)
-    throw invalidConfig(
-      `expected a unique address for each peer, got ${quoteAddress(duplicate)} twice`,
-    );
+    throw invalidConfig(`more than one peer has the address ${quoteAddress(duplicate)}`);
 }
 
 /**
@@ -240,10 +238,10 @@ export function readReplicaOptions(given: unknown): AnyOptions {
   const options = readFields('options', given);
   for (const [one, other] of EXCLUSIVE_OPTIONS) {
     if (options[one] === undefined || options[other] === undefined) continue;
-    throw invalidConfig(`expected ${one} or ${other}, got both`);
+    throw invalidConfig(`${one} and ${other} cannot be used together`);
   }
   if ((options.peers ?? options.join ?? options.discover) === undefined) {
-    throw invalidConfig('expected peers, join or discover, got none of them');
+    throw invalidConfig('one of peers, join or discover is required');
   }
   const count = Object.keys(options.machines ?? {}).length;
   if (count > MAX_MACHINES)
@@ -264,21 +262,19 @@ export function isDisklessWorkerOptions({ data, store, voter }: AnyOptions): boo
 export function rejectDisklessVoter({ data, store, join }: AnyOptions): void {
   if (data !== undefined || store !== undefined || join === undefined) return;
   throw invalidConfig(
-    'a voter needs data or store, got neither: to join as a diskless worker, set voter: false',
+    'a voter needs data or store: to join as a diskless worker, set voter: false',
   );
 }
 
 /** Adds a diskless worker's ID and default config. Throws for options that it does not support. */
 export function disklessWorkerOptions(options: AnyOptions, name: string): AnyOptions {
   const { id, join = [], machine, machines, config } = options;
-  const expected = (what: string, got: string): Error =>
-    invalidConfig(
-      `a replica without data or store is a diskless worker: expected ${what}, got ${got}`,
-    );
-  if (id !== undefined) throw expected('no id (it is generated)', `"${id}"`);
-  if (join.length === 0) throw expected('the address of a replica in join', 'none');
+  const invalid = (reason: string): Error =>
+    invalidConfig(`a replica without data or store is a diskless worker: ${reason}`);
+  if (id !== undefined) throw invalid('its ID is generated, so do not set id');
+  if (join.length === 0) throw invalid('join must list the address of a replica');
   if ([machine, ...Object.values(machines ?? {})].some(isDurableStorage)) {
-    throw expected('in-memory state machines, such as replicatedMap()', 'a durable one');
+    throw invalid('its state machines must be in memory, such as replicatedMap(), not durable');
   }
   return {
     ...options,

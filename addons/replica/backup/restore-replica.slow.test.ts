@@ -224,7 +224,7 @@ describe('restoring a three-replica cluster', () => {
     replicas.start();
     const d = replicas.add('d', [replicas.addressOf('a')]);
     await restore(replicas, d);
-    expect((await failureOf(replicas, d))?.message).toMatch(/^expected peers or .* restored/);
+    expect((await failureOf(replicas, d))?.message).toMatch(/^a restored .* an initial voter/);
     expect(await onDisk(replicas, d, async (store) => store.snapshots.list())).toHaveLength(1);
   });
 });

@@ -54,7 +54,7 @@ export async function restoreReplica(options: RestoreOptions): Promise<void> {
     readArchiveFile(backup, (read) => restoreStore(into, read, systemRandom, tokensAbove));
   const target = store ?? data;
   if (target === undefined || (store !== undefined && data !== undefined)) {
-    throw invalidConfig(`expected data or a store, got ${target ? 'both' : 'neither'}`);
+    throw invalidConfig('exactly one of data and store is required');
   }
   const names = (data && (await readdir(data).catch(nullIfMissing))) || [];
   // In an existing replica directory, only the store must be empty: a reset leaves other files.

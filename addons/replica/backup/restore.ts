@@ -85,9 +85,9 @@ export async function checkRecovery(store: ReplicaStore, isInitialVoter: boolean
   }
   if (request === null || isInitialVoter) return;
   throw invalidConfig(
-    'expected peers or discover.expect for a restored or recovered directory, got a replica that ' +
-      'only joins: the empty replicas would bootstrap without this data. Give all replicas the ' +
-      'same peers, or move expect from another replica to this one',
+    'a restored or recovered replica must be an initial voter, or the empty replicas would ' +
+      'bootstrap without its data: give all replicas the same peers, or move discover.expect ' +
+      'from another replica to this one',
   );
 }
 

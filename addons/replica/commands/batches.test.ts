@@ -275,8 +275,8 @@ describe('durable machines', () => {
   });
 
   it.each([
-    ['"x" on disk, as in the last checkpoint, got one in memory', list],
-    ['"y" in memory, as in the last', () => new SimulatedDatabase().machine()],
+    ['"x" is in memory, but was on disk at the last checkpoint', list],
+    ['"y" is on disk, but was in memory', () => new SimulatedDatabase().machine()],
   ])(
     'cannot switch between memory and disk, even via an older snapshot: %s',
     async (text, make) => {

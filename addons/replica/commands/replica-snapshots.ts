@@ -173,8 +173,8 @@ export class ReplicaSnapshots {
     const used = this.#state.versions.activeVersions.map(([name]) => name);
     const missing = [...this.#loaded, ...used].find((name) => versionIn(machines, name) === 0);
     if (missing === undefined) return;
-    const text = `expected a snapshot with ${describeMachine(missing)}, which already has state`;
-    throw new RaftError('ERR_MALFORMED_SNAPSHOT', `${text}, got an older one`);
+    const text = `the snapshot predates ${describeMachine(missing)}, which already has state`;
+    throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
   }
 
   /** A checkpoint contains only in-memory machines, so none may switch between memory and disk. */
@@ -185,7 +185,7 @@ export class ReplicaSnapshots {
       const [before, now] = wasDurable ? ['on disk', 'in memory'] : ['in memory', 'on disk'];
       const error = new RaftError(
         'ERR_STARTUP',
-        `expected ${describeMachine(name)} ${before}, as in the last checkpoint, got one ${now}: ` +
+        `${describeMachine(name)} is ${now}, but was ${before} at the last checkpoint: ` +
           `to change it, run "${QUORATE} reset DIR", and give this replica new databases`,
       );
       this.#state.halt(error);

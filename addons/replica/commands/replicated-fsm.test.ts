@@ -51,7 +51,7 @@ describe('ReplicatedFSM with an invalid entry', () => {
   it('rejects a raw Raft command before appending, and ignores one already in the log', () => {
     const machine = new Register();
     const { fsm, logger } = newFSM(machine);
-    expect(() => fsm.checkCommand(utf8('mine'))).toThrow(/^expected a command from replica.apply/);
+    expect(() => fsm.checkCommand(utf8('mine'))).toThrow(/^submit commands .* replica.apply/);
     fsm.apply(logOf(utf8('mine')));
     expect(machine.commands).toEqual([]);
     expect(logger.lines).toMatchObject([{ level: 'warn', fields: { index: 1 } }]);
@@ -183,7 +183,7 @@ it('rejects a snapshot that predates the first command once that command is appl
   const used = new Register();
   const unused = new Register();
   const restore = vi.spyOn(unused, 'restore');
-  await expect(afterOneCommand(used).fsm.restore(chunkOf(empty))).rejects.toThrow('an older one');
+  await expect(afterOneCommand(used).fsm.restore(chunkOf(empty))).rejects.toThrow('predates');
   await newFSM(unused).fsm.restore(chunkOf(empty));
   expect(used.commands).toHaveLength(1);
   expect(restore).not.toHaveBeenCalled();

@@ -169,7 +169,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   /** Validates against the sender's version, because this leader may still be replaying its log. */
   checkCommand(data: Uint8Array | null): void {
     if (!isReplicaEntry(data)) {
-      const text = 'expected a command from replica.apply(), got one from raft.apply()';
+      const text = 'submit commands to a replica with replica.apply(), not raft.apply()';
       throw new RaftError('ERR_INVALID_ARGUMENT', text);
     }
     const entry = decodeEntry(data);

@@ -93,6 +93,6 @@ function parseFields(fields: Fields): LockCommand | null {
 /** Throws for anything but a {@link LockCommand}: any peer can propose an entry. */
 export function parseLockCommand(value: unknown): LockCommand {
   const command = parseFields(Object(value));
-  if (command === null) throw new TypeError('expected a lock command, got another value');
+  if (command === null) throw new TypeError('the value is not a lock command');
   return command;
 }

@@ -119,7 +119,7 @@ describe('locks.request', () => {
     [['x', {}, 'job'], invalid, /must be a function/],
     [['-once/x', {}], unsupported, /begin with "-"/],
     [['x', { steal: true }], unsupported, /^steal/],
-    [['x', { ifAvailable: true, signal }], unsupported, /ifAvailable or signal/],
+    [['x', { ifAvailable: true, signal }], unsupported, /ifAvailable and signal/],
   ])('rejects %j', async (args, kind, message) => {
     const { a } = new LockCluster();
     const rejected: unknown = Reflect.apply(a.locks.request, a.locks, [...args, () => {}]);

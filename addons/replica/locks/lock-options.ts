@@ -71,7 +71,7 @@ export function parseLockCall(prefix: string, name: unknown, raw: RawOptions): H
   if (steal)
     throwNotSupported('steal is not supported: a partitioned holder could not be notified');
   if (ifAvailable && signal !== undefined) {
-    throwNotSupported('expected either ifAvailable or signal, got both');
+    throwNotSupported('ifAvailable and signal cannot be used together');
   }
   return { name: prefix + name, mode, ifAvailable, ttlMs: ttl, signal, atClose: 'abort' };
 }

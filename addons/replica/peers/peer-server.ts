@@ -120,7 +120,7 @@ export class PeerServer {
       case RequestKind.Remove:
         return duties.remove(parseMember(item));
       default:
-        throw new RaftError('ERR_MALFORMED_MESSAGE', `expected a known request, got ${kind}`);
+        throw new RaftError('ERR_MALFORMED_MESSAGE', `unknown request kind ${kind}`);
     }
   }
 

@@ -113,7 +113,7 @@ it('excludes the server being reset from the majority, even if it is still runni
   const { ids, stop, confirm } = await cluster('abc');
   await stop(ids[2]);
   for (const id of ids.slice(0, 2)) {
-    await expect(confirm(ids[0], id)).rejects.toThrow(`to respond without ${id}`);
+    await expect(confirm(ids[0], id)).rejects.toThrow(`without ${id}, fewer than a majority`);
   }
 });
 

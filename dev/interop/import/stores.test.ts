@@ -134,14 +134,14 @@ it.each([
   expect(await readdir(join(to, 'snapshots'))).toHaveLength(1);
   // The log looks complete, but some acknowledged entries exist only in the snapshot.
   const logAlone = importDirectory(join(from, subdirectory, 'wal'), `${to}2`, () => {});
-  await expect(logAlone).rejects.toThrow('expected a directory "snapshots"');
+  await expect(logAlone).rejects.toThrow('found no directory "snapshots"');
 });
 
 it('reports a missing snapshot when the log has a gap and the snapshot directory is empty', async () => {
   await goStores('gap', 'v2', from);
   await rm(join(from, 'snapshots'), { recursive: true });
   await mkdir(join(from, 'snapshots'));
-  await expect(convert()).rejects.toThrow('lacks the entries 11 to 20: expected a snapshot');
+  await expect(convert()).rejects.toThrow('lacks the entries 11 to 20, and no snapshot');
 });
 
 it('skips an incomplete older snapshot but rejects an incomplete newer one', async () => {
@@ -181,8 +181,8 @@ it.each<[string, string, number, () => Promise<void>]>([
 it('rejects an existing target, a target inside the source, and a source with two logs', async () => {
   await goStores('fill', 'v2', from, '10');
   const into = (target: string) => importDirectory(from, target, () => {});
-  await expect(into(root)).rejects.toThrow('expected a target that does not exist');
-  await expect(into(join(from, 'a/b'))).rejects.toThrow('expected a target outside');
+  await expect(into(root)).rejects.toThrow(`the target ${root} already exists`);
+  await expect(into(join(from, 'a/b'))).rejects.toThrow('must be outside');
   await goStores('fill', 'wal', from, '10');
   await expect(convert()).rejects.toThrow('expected the data directory of one node');
 });
@@ -199,7 +199,7 @@ it('prints progress from `quorate import` and exits with code 1 on corruption', 
 it('rejects a directory with an unrecognized log even if it has a snapshot', async () => {
   await (await startLoad('v1+v1'))();
   await editFile('raft.dat', (bytes) => bytes.fill(0, 16, 20));
-  await expect(convert()).rejects.toThrow(/^expected entries beside/);
+  await expect(convert()).rejects.toThrow(/^found no log entries beside/);
 });
 
 it.each(['v2', 'wal'])('prints entries that Go wrote to %s with `quorate log`', async (kind) => {

@@ -62,7 +62,7 @@ it('rejects a recovery on a join-only replica but accepts it on an initial voter
     survivor.crash('kill');
     service.start(survivor, manifest);
     await cluster.until(() => survivor.hasStopped, 1000);
-    const message = expect.stringMatching(/^expected peers or discover.expect for a restored/);
+    const message = expect.stringMatching(/^a restored or recovered replica must be an initial/);
     expect(survivor.stopCause).toMatchObject({ code: 'ERR_INVALID_CONFIG', message });
   }
 
