@@ -13,7 +13,7 @@ const nothingToWithdraw = (): void => {};
  * disconnects leaves nothing in the queue.
  */
 export class Inbox extends Channel<RPC> {
-  /** In order of arrival; a set, so that any of them can be removed quickly. */
+  /** Blocked senders, oldest first. A set allows a canceled sender to be removed quickly. */
   readonly #waiting = new Set<WaitingSender>();
 
   /**

@@ -42,7 +42,7 @@ const CONSUMER_CAPACITY = 16;
 const PIPELINE_CAPACITY = 16;
 /** Go's send timeout, in milliseconds. */
 const DEFAULT_TIMEOUT_MS = 500;
-/** Snapshots and leadership transfers may take this many times as long. */
+/** The timeout is multiplied by this factor for snapshots and leadership transfers. */
 const SLOW_CALL_FACTOR = 10;
 
 /** Options for running an {@link InmemTransport} in a simulation. No Go equivalent. */
@@ -142,9 +142,7 @@ export class InmemTransport implements LoopbackTransport, WithDisconnectHandler 
   connect(peer: ServerAddress, transport: Transport): void {
     assertString('peer', peer);
     if (!(transport instanceof InmemTransport)) {
-      throw new TypeError(
-        `expected an InmemTransport to connect ${peer} to, got another transport`,
-      );
+      throw new TypeError(`cannot connect to ${peer}: its transport is not an InmemTransport`);
     }
     if (!this.#inbox.closed) this.#peers.set(peer, transport);
   }
@@ -330,7 +328,7 @@ interface Exchange {
   readonly done: (result: RPCResponse) => void;
 }
 
-/** Returns `response` after checking its type. As over TCP, `null` yields a zero-valued one. */
+/** Checks the type of `response` and returns it. As over TCP, `null` becomes an empty response. */
 export function expectResponse<T extends RPCReply>(
   response: RPCReply | null,
   kind: new (fields: Record<string, never>) => T,

@@ -5,7 +5,7 @@
 export interface TransportLimits {
   /** Maximum incoming connections. */
   readonly maxConnections: number;
-  /** Maximum total bytes of incomplete messages and, separately, of queued requests. */
+  /** Maximum total bytes of incomplete messages. Queued requests have a separate, equal limit. */
   readonly maxBytes: number;
   /** Maximum requests queued for the node before connections block. */
   readonly maxWaiting: number;

@@ -110,7 +110,7 @@ export class Link implements MessageLink {
     this.#end('lose', channelClosed());
   }
 
-  /** Closes the channel if the layer is closed and no stream is left. */
+  /** Closes the channel if the layer is closed and no streams remain open. */
   closeIfIdle(): void {
     if (this.#owner.isListening()) return;
     if ([...this.#peers.values()].every((peer) => peer.isIdle)) this.close();

@@ -69,7 +69,7 @@ export class MessageStreamLayer implements StreamLayer {
   readonly #clock: Clock;
   readonly #accepted = new AcceptQueue();
   readonly #links = new Set<Link>();
-  /** The routes to peers, the newest last. */
+  /** Each reachable peer and the link that leads to it, oldest first. */
   readonly #peers = new Map<RemoteLayer, Link>();
   /** Why an address is no longer reachable. */
   readonly #disconnectReasons = new Map<ServerAddress, Error>();
@@ -133,8 +133,8 @@ export class MessageStreamLayer implements StreamLayer {
     );
     this.#links.add(link);
     void link.closed.then(() => this.#links.delete(link));
-    // If the layer is closed, close the channel, or the peer would keep using it to reach a node
-    // that may have moved.
+    // If the layer is already closed, close the channel too. Otherwise the peer would keep using it
+    // to reach a node that may have moved.
     link.closeIfIdle();
     return link;
   }

@@ -43,8 +43,8 @@ export class MessageStream implements StreamConnection {
   readonly closed = this.#closed.promise;
   #handler: StreamHandler | null = null;
   #failure: Error | null = null;
-  /** Why the channel was closed; bytes that have arrived can still be read. */
-  #lost: Error | null = null;
+  /** Why the channel closed, or `null` while it is open. Received bytes can still be read. */
+  #channelError: Error | null = null;
   #isClosed = false;
 
   readonly #unsent = new RingBuffer<Uint8Array>(4);
@@ -90,9 +90,9 @@ export class MessageStream implements StreamConnection {
   }
 
   writeMany(chunks: readonly Uint8Array[]): boolean {
-    const lost = this.#lost;
-    if (lost !== null) runMicrotask(() => this.fail(lost));
-    if (this.#isClosed || lost !== null || this.#afterSending !== 'nothing') return true;
+    const error = this.#channelError;
+    if (error !== null) runMicrotask(() => this.fail(error));
+    if (this.#isClosed || error !== null || this.#afterSending !== 'nothing') return true;
     for (const chunk of chunks) if (chunk.length > 0) this.#unsent.push(chunk);
     this.#flush();
     this.#isCongested = this.#unsent.length > 0;
@@ -170,7 +170,7 @@ export class MessageStream implements StreamConnection {
       this.fail(error);
       return;
     }
-    this.#lost = error;
+    this.#channelError = error;
     if (!this.#hasReceivedEnd) this.#receiveEnd();
   }
 

@@ -58,7 +58,7 @@ export class RemoteLayer {
     return this.#streams.size === 0;
   }
 
-  /** Opens a stream; use it once it is accepted. */
+  /** Opens a stream. Wait for its `accepted` promise before using it. */
   open(): MessageStream {
     this.#lastOpened += 1;
     const stream = this.#newStream(this.#lastOpened);
@@ -93,7 +93,7 @@ export class RemoteLayer {
     else if (stream !== undefined) stream.receive(kind, payload);
     else if (streamID === 0 || streamID > this.#lastOpened || -streamID > this.#lastAccepted) {
       throw malformed(`got a message for stream ${remoteStreamID}, which was never opened`);
-    } else if (kind === Kind.Data) this.#send(Kind.Reset, streamID, []); // it was closed here
+    } else if (kind === Kind.Data) this.#send(Kind.Reset, streamID, []); // already closed locally
   }
 
   /** Closes all streams. `fail` discards unread data; `lose` leaves it readable. */

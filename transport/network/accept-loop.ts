@@ -62,7 +62,6 @@ export class AcceptLoop<Connection extends { destroy(): void }> {
         else this.#serve(stream);
         retryMs = 0;
       } catch (error) {
-        // Do not retry once the layer is closed.
         if (signal.aborted || hasCode(error, 'ERR_LISTENER_CLOSED')) return;
         this.#options.logger.error({ error }, 'failed to accept connection');
         retryMs = retryMs === 0 ? MIN_BACKOFF_MS : Math.min(retryMs * 2, MAX_BACKOFF_MS);

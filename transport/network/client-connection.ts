@@ -81,7 +81,7 @@ export class ClientConnection implements StreamHandler {
     if (!writeAll(this.#stream, parts)) this.#drained ??= newDeferred();
   }
 
-  /** Sends more bytes of the last request. */
+  /** Sends raw bytes that follow the last request, such as snapshot data. */
   write(bytes: Uint8Array): void {
     if (this.#failure !== null) return;
     if (!this.#stream.write(bytes)) this.#drained ??= newDeferred();

@@ -30,9 +30,9 @@ class Peer implements StreamConnection {
   isPaused = false;
 
   constructor() {
-    const context = { inbox, limits, clock, logger, timeFormat: 'binary' } as const;
+    const context = { inbox, limiter, clock, logger, timeFormat: 'binary' } as const;
     const none = { heartbeatHandler: () => null, instruments: () => silentNetInstruments };
-    this.connection = new ServerConnection(this, { ...context, ...none, own: TRANSPORT_LIMITS });
+    this.connection = new ServerConnection(this, { ...context, ...none, limits: TRANSPORT_LIMITS });
   }
 
   send(...parts: Uint8Array[]): void {
@@ -59,14 +59,14 @@ class Peer implements StreamConnection {
 
 let clock: VirtualClock;
 let inbox: Inbox;
-let limits: ConnectionLimiter;
+let limiter: ConnectionLimiter;
 let lines: [string, LogFields][];
 const write = (fields: LogFields, text: string): void => void lines.push([text, fields]);
 const logger = { ...silentLogger, warn: write, error: write };
 
 function setLimits(changes: Partial<ConnectionLimits>): void {
   const all = { maxConnections: 5, maxBytes: 1e9, silenceMs: STALL_TIMEOUT_MS, ...changes };
-  limits = new ConnectionLimiter(all, clock, logger);
+  limiter = new ConnectionLimiter(all, clock, logger);
 }
 
 beforeEach(() => {

@@ -7,7 +7,7 @@ import type { TransportLimits } from '../transport-limits.ts';
 
 /** Limits shared by all incoming connections. */
 export interface ConnectionLimits extends Pick<TransportLimits, 'maxConnections' | 'maxBytes'> {
-  /** Maximum mid-message stall, in milliseconds. Detection can take up to twice as long. */
+  /** How long a client may stall mid-message, in milliseconds. Detection can take twice as long. */
   readonly silenceMs: number;
 }
 
@@ -18,7 +18,7 @@ const WARNING_INTERVAL_MS = 10_000;
 
 /** A connection managed by the limiter. */
 export interface LimitedConnection {
-  /** True if the connection is blocked only on receiving the rest of a message. */
+  /** True if the connection is waiting for the rest of a message, and not for the node. */
   isMidMessage(): boolean;
   /** Called when a partial message has stalled. Logs the timeout and closes the connection. */
   timedOut(silenceMs: number): void;
@@ -32,7 +32,7 @@ export interface ConnectionUsage {
   readonly connection: LimitedConnection;
   /** Bytes of incomplete messages. */
   bufferedBytes: number;
-  /** Logical time at which the connection opened or last started a message. */
+  /** The value of a shared counter when the connection opened or last started a message. */
   lastUse: number;
   hasRequested: boolean;
   /** True when bytes arrived since the last check. */
@@ -55,7 +55,7 @@ export class ConnectionLimiter {
   #uses = 0;
   #bufferedBytes = 0;
   #queuedBytes = 0;
-  #closed = 0;
+  #evictedCount = 0;
   #warnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(limits: ConnectionLimits, clock: Clock, logger: Logger) {
@@ -65,7 +65,7 @@ export class ConnectionLimiter {
     this.#timer = new DeadlineTimer(clock, () => this.#checkStalls());
   }
 
-  /** True when large messages must wait, because the node has too many requests. */
+  /** True when queued requests have reached `maxBytes`. Large messages must then wait. */
   get isQueueFull(): boolean {
     return this.#queuedBytes >= this.#limits.maxBytes;
   }
@@ -110,7 +110,7 @@ export class ConnectionLimiter {
     this.#bufferedBytes += deltaBytes;
     while (deltaBytes > 0 && this.#bufferedBytes > this.#limits.maxBytes) {
       const holders = [...this.#connections].filter(({ bufferedBytes }) => bufferedBytes > 0);
-      // Never evict the last connection, or a message larger than the limit could never arrive.
+      // Keep the last such connection, or a message larger than the limit could never arrive.
       if (holders.length < 2) return;
       this.#evictLeastRecent(holders, 'too many bytes of incomplete messages');
     }
@@ -150,12 +150,12 @@ export class ConnectionLimiter {
     if (usage === undefined) return;
     usage.connection.destroy();
     this.remove(usage);
-    this.#closed += 1;
+    this.#evictedCount += 1;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#warnedMs < WARNING_INTERVAL_MS) return;
     this.#warnedMs = nowMs;
     const error = new RaftError('ERR_RESOURCE_EXHAUSTED', reason);
-    const fields = { error, closed: this.#closed, open: this.#connections.size };
+    const fields = { error, closed: this.#evictedCount, open: this.#connections.size };
     this.#logger.warn(
       fields,
       'evicted idle connections; check whether the port is exposed to untrusted clients',

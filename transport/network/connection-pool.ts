@@ -47,7 +47,7 @@ export class ConnectionPool {
     if (idle.length === 0) this.#idle.delete(connection.target);
   }
 
-  /** Empties the pool. */
+  /** Removes and returns all pooled connections. */
   takeAll(): ClientConnection[] {
     const all = [...this.#idle.values()].flat();
     this.#idle.clear();

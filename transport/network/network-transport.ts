@@ -167,7 +167,7 @@ export class NetworkTransport
    */
   constructor(config: NetworkTransportConfig) {
     checkObject('config', 'a NetworkTransportConfig', config);
-    const { stream, limits: own = TRANSPORT_LIMITS } = config;
+    const { stream, limits = TRANSPORT_LIMITS } = config;
     checkComponents({ stream });
     checkClock(config.clock);
     this.#port = new SharedPort(config);
@@ -183,19 +183,19 @@ export class NetworkTransport
     this.#timeFormat = config.msgpackUseNewTimeFormat === true ? 'compact' : 'binary';
     this.#addresses = new AddressResolver(config.serverAddressProvider, this.#logger);
     this.#pool = new ConnectionPool(assertSetting('maxPool', config.maxPool));
-    this.#inbox = new Inbox(own.maxWaiting);
-    const { maxConnections = own.maxConnections } = this.#stream;
-    const limits = {
-      ...own,
-      maxConnections: Math.min(own.maxConnections, maxConnections),
+    this.#inbox = new Inbox(limits.maxWaiting);
+    const { maxConnections = limits.maxConnections } = this.#stream;
+    const connectionLimits = {
+      ...limits,
+      maxConnections: Math.min(limits.maxConnections, maxConnections),
       silenceMs: this.#timeoutMs === 0 ? DEFAULT_STALL_TIMEOUT_MS : this.#timeoutMs,
     };
     this.#server = serveRPCs(this.#stream, {
-      limits: new ConnectionLimiter(limits, this.#clock, this.#logger),
-      own,
+      limiter: new ConnectionLimiter(connectionLimits, this.#clock, this.#logger),
+      limits,
       inbox: this.#inbox,
       clock: this.#clock,
-      logger: rateLimitLogs(this.#logger, this.#clock, own.maxWarnings),
+      logger: rateLimitLogs(this.#logger, this.#clock, limits.maxWarnings),
       timeFormat: this.#timeFormat,
       heartbeatHandler: () => this.#heartbeatHandler,
       snapshotHandler: config.snapshotHandler ?? (() => null),
@@ -276,7 +276,7 @@ export class NetworkTransport
    */
   encodePeer(id: ServerID, addr: ServerAddress): Uint8Array {
     const address = this.#addresses.resolveSync(id, addr);
-    // A leader encodes its own address for every request.
+    // Cached because a leader encodes its own address for every request.
     if (address !== this.#encoded.address) this.#encoded = { address, bytes: utf8(address) };
     return this.#encoded.bytes;
   }

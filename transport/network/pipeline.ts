@@ -13,8 +13,8 @@ export type AppendDone = (error: Error | null, response: AppendEntriesResponse |
 /** A pipeline's underlying connection. */
 export interface PipelineLink {
   /**
-   * Sends a request immediately. Returns `undefined` if another can follow now, or else a promise
-   * that resolves when one can. `done` may be called at any time.
+   * Sends a request immediately. Returns `undefined` if the link is ready for the next request, or
+   * else a promise that resolves when it is. `done` may be called at any time.
    */
   send(args: AppendEntriesRequest, done: AppendDone): Promise<void> | undefined;
   /** Releases the connection. */
@@ -132,7 +132,10 @@ export class BoundedPipeline implements AppendPipeline {
     this.#link.close();
   }
 
-  /** Rejects blocked and future sends after the link breaks. The link fails in-flight requests. */
+  /**
+   * Call when the link breaks. Rejects the sends that are blocked and all later ones. The link
+   * itself fails the requests in flight.
+   */
   fail(error: Error): void {
     this.#failure ??= error;
     for (const blocked of this.#blocked) blocked.reject(error);

@@ -34,7 +34,7 @@ export class ReceiveBuffer {
   /** True when the buffer was allocated here and can be reused. */
   #ownsBuffer = false;
   readonly #scanner = new Scanner();
-  /** Number of values that the current scan looks for; 0 for none. */
+  /** Number of values that the current scan looks for, or 0 if no scan is in progress. */
   #expectedValues = 0;
 
   /** Number of unread bytes. */
@@ -82,7 +82,7 @@ export class ReceiveBuffer {
     return decoder;
   }
 
-  /** Consumes up to `limit` bytes. Copies them unless that empties the buffer. */
+  /** Consumes up to `limit` bytes. Returns a copy, unless they are all the unread bytes. */
   takeBytes(limit: number): Uint8Array {
     const count = Math.min(limit, this.length);
     if (count === this.length) return this.#takeAll();
@@ -110,7 +110,8 @@ export class ReceiveBuffer {
   }
 
   #reserve(count: number): void {
-    // Compact in place if possible: under load the buffer never empties, so it is never recycled.
+    // A buffer is recycled only when it empties, which never happens under load. To avoid an
+    // allocation, move the unread bytes to its start if there is room.
     const isReusable = this.#ownsBuffer && this.#bytes.length <= MAX_SPARE_BYTES;
     const fits = isReusable && 2 * (this.length + count) <= this.#bytes.length;
     const buffer = fits ? this.#bytes : allocate(this.length + count);

@@ -58,11 +58,11 @@ let connection: ServerConnection;
 function serve(capacity = 1000): void {
   inbox = new Inbox(capacity);
   const all = { maxConnections: 10, maxBytes: 1e9, silenceMs: 10_000 };
-  const limits = new ConnectionLimiter(all, systemClock, silentLogger);
+  const limiter = new ConnectionLimiter(all, systemClock, silentLogger);
   connection = new ServerConnection(stream, {
     inbox,
-    limits,
-    own: TRANSPORT_LIMITS,
+    limiter,
+    limits: TRANSPORT_LIMITS,
     clock: systemClock,
     logger: {
       ...silentLogger,

@@ -32,8 +32,8 @@ export interface ServerContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly timeFormat: TimeFormat;
-  readonly limits: ConnectionLimiter;
-  readonly own: TransportLimits;
+  readonly limiter: ConnectionLimiter;
+  readonly limits: TransportLimits;
   heartbeatHandler(): ((rpc: RPC) => void) | null;
   snapshotHandler?(): ((rpc: RPC) => void) | null;
   instruments(): NetInstruments;
@@ -60,14 +60,14 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   readonly #limits: TransportLimits;
   readonly #usage: ConnectionUsage;
   readonly #buffer = new ReceiveBuffer();
-  /** One for each request without a complete reply, oldest first. */
+  /** One slot for each request whose reply has not been written yet, oldest first. */
   readonly #slots = new RingBuffer<Slot>();
   #slotBytes = 0;
   #peer: PeerName | null = null;
   /** The type byte of the partially received request. */
   #type: number | null = null;
-  /** Start of the wait for the next request, or for the rest of it once its type is known. */
-  #waitingSinceMs: number;
+  /** When the current metrics interval started. */
+  #intervalStartMs: number;
   #snapshot: IncomingSnapshot | null = null;
   /** Set while a request is blocked on a full consumer; cancels its delivery. */
   #withdraw: (() => void) | null = null;
@@ -83,9 +83,9 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   constructor(stream: StreamConnection, context: ServerContext) {
     this.#stream = stream;
     this.#context = context;
-    this.#limits = context.own;
-    this.#waitingSinceMs = context.clock.monotonicMs();
-    this.#usage = context.limits.add(this);
+    this.#limits = context.limits;
+    this.#intervalStartMs = context.clock.monotonicMs();
+    this.#usage = context.limiter.add(this);
     stream.start(this);
   }
 
@@ -123,12 +123,12 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     this.#snapshot?.fail('connection closed');
     this.#withdrawRequest();
     this.#stream.destroy();
-    this.#context.limits.remove(this.#usage);
+    this.#context.limiter.remove(this.#usage);
   }
 
   received(chunk: Uint8Array): void {
     this.#usage.hasProgressed = true;
-    if (this.#snapshot !== null) this.#context.limits.touch(this.#usage);
+    if (this.#snapshot !== null) this.#context.limiter.touch(this.#usage);
     const rest = this.#snapshot?.feed(chunk) ?? chunk;
     if (rest.length > 0) this.#buffer.push(rest);
     if (this.#snapshot?.isFinished) this.#scheduleFlush();
@@ -137,7 +137,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
 
   ended(): void {
     this.#hasEnded = true;
-    // The node may never read again, so a request that it has not received is dropped.
+    // Drop a request that is blocked on a full consumer, because the node may never read it.
     if (this.#withdraw !== null) this.drain();
     this.#snapshot?.end();
     this.#scheduleFlush();
@@ -150,7 +150,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   }
 
   failed(error: Error): void {
-    // A peer that has its reply need not send the rest of its snapshot.
+    // After the reply, a peer may disconnect without sending the rest of its snapshot.
     const isSnapshotDone = this.#snapshot !== null && this.#slots.length === 0;
     if (isSnapshotDone || error === TRUST_CHANGED) this.destroy();
     else this.#closeWithError(error);
@@ -188,7 +188,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
       checkRequestType(type);
       this.#buffer.dropByte();
       this.#type = type;
-      this.#context.limits.touch(this.#usage);
+      this.#context.limiter.touch(this.#usage);
       this.#context.instruments()['raft.net.getRPCType'].record(this.#lapMs());
     }
     const head = this.#buffer.peek();
@@ -209,7 +209,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     if (this.#slots.length >= maxReadAhead) return true;
     if (this.#slotBytes >= maxReadAheadBytes) return true;
     const isLarge = this.#buffer.length >= maxBufferedBytes;
-    if (isLarge && this.#context.limits.isQueueFull) return true;
+    if (isLarge && this.#context.limiter.isQueueFull) return true;
     return false;
   }
 
@@ -222,15 +222,15 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     const slot: Slot = { sizeBytes, snapshot: this.#snapshot, reply: null };
     this.#slots.push(slot);
     this.#slotBytes += sizeBytes;
-    const { limits } = this.#context;
-    limits.addQueuedBytes(sizeBytes);
+    const { limiter } = this.#context;
+    limiter.addQueuedBytes(sizeBytes);
     const { id, addr } = command.rpcHeader;
     this.#peer ??= { id: utf8ToString(id), address: utf8ToString(addr) };
     this.#usage.hasRequested = true;
     const instruments = this.#context.instruments();
     const labels = labelsOf(command);
     instruments['raft.net.rpcDecode'].record(this.#lapMs(), labels);
-    const decodedMs = this.#waitingSinceMs;
+    const decodedMs = this.#intervalStartMs;
     // A heartbeat handler replies before it returns, so there is no time in a queue to measure.
     let enqueuedMs = Number.POSITIVE_INFINITY;
     const enqueued = (): void => {
@@ -241,7 +241,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
       const waitedMs = Math.max(0, this.#metricsNowMs() - enqueuedMs);
       instruments['raft.net.rpcRespond'].record(waitedMs, labels);
       slot.reply = reply;
-      limits.addQueuedBytes(-sizeBytes);
+      limiter.addQueuedBytes(-sizeBytes);
       slot.snapshot?.abandon();
       this.#scheduleFlush();
     });
@@ -265,17 +265,17 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     return isHeartbeat(command) ? this.#context.heartbeatHandler() : null;
   }
 
-  /** Milliseconds since the last call. */
+  /** Ends the current metrics interval and starts the next. Returns its length in milliseconds. */
   #lapMs(): number {
-    const sinceMs = this.#waitingSinceMs;
-    this.#waitingSinceMs = this.#metricsNowMs();
-    return this.#waitingSinceMs - sinceMs;
+    const sinceMs = this.#intervalStartMs;
+    this.#intervalStartMs = this.#metricsNowMs();
+    return this.#intervalStartMs - sinceMs;
   }
 
   /** Returns the current time for metrics, skipping the clock read if metrics are disabled. */
   #metricsNowMs(): number {
     const { instruments, clock } = this.#context;
-    return instruments() === silentNetInstruments ? this.#waitingSinceMs : clock.monotonicMs();
+    return instruments() === silentNetInstruments ? this.#intervalStartMs : clock.monotonicMs();
   }
 
   #deliver(rpc: RPC, enqueued: () => void): void {
@@ -297,17 +297,17 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     this.#withdraw = null;
     const sizeBytes = this.#slots.pop()?.sizeBytes ?? 0;
     this.#slotBytes -= sizeBytes;
-    this.#context.limits.addQueuedBytes(-sizeBytes);
+    this.#context.limiter.addQueuedBytes(-sizeBytes);
     this.#snapshot = null;
   }
 
-  /** Pauses the peer while too many bytes are unread. */
+  /** Pauses reading while dispatch is blocked and too many bytes are unread. */
   #applyBackpressure(): void {
     const unread = this.#buffer.length + (this.#snapshot?.bufferedBytes ?? 0);
-    const { limits } = this.#context;
-    limits.setBufferedBytes(this.#usage, unread);
+    const { limiter } = this.#context;
+    limiter.setBufferedBytes(this.#usage, unread);
     if (this.#isClosed) return;
-    limits.watch(this.#usage);
+    limiter.watch(this.#usage);
     const isFull = unread >= this.#limits.maxBufferedBytes && this.#isBlocked();
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
@@ -354,7 +354,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   #close(): void {
     this.#isClosed = true;
     this.#stream.end();
-    this.#context.limits.remove(this.#usage);
+    this.#context.limiter.remove(this.#usage);
   }
 }
 

@@ -43,7 +43,7 @@ export class SharedPort {
     this.#servers.push(protocol.serve(this.#mux.layer(protocol.header), this.raft));
   }
 
-  /** Closes all non-Raft connections, whose certificates may have been revoked. */
+  /** Closes all non-Raft connections, because their certificates may have been revoked. */
   closeConnections(): void {
     this.#outer?.closeUnrouted();
     this.#mux?.closeUnrouted();

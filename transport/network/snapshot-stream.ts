@@ -8,7 +8,7 @@ import { limitBytes } from '../limit-bytes.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { readInstallSnapshotResponse } from './wire.ts';
 
-/** Approximate per-chunk memory overhead, counted because a peer may send one byte at a time. */
+/** Approximate memory overhead of a chunk. It matters if a peer sends one byte at a time. */
 const CHUNK_COST_BYTES = 512;
 
 /** The snapshot for {@link sendSnapshot}. */
@@ -156,7 +156,7 @@ export class IncomingSnapshot implements AsyncIterable<Uint8Array> {
     this.#wake();
   }
 
-  /** The connection failed: no more bytes can arrive. */
+  /** Signals that the connection has failed, so no more bytes can arrive. */
   fail(reason: string): void {
     const got = this.#size - this.#missingBytes;
     this.#failure = new RaftError(

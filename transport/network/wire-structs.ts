@@ -88,7 +88,7 @@ const logFields: readonly Field<Draft<Log>>[] = [
 
 const logStruct = new Struct<Draft<Log>>(logFields);
 
-/** Pre-encodes keys that are identical in every entry without extensions. */
+/** Encodes, once, a run of bytes that is the same in every entry without extensions. */
 function preEncode(write: (to: Encoder) => void): Uint8Array {
   const to = new Encoder(64);
   write(to);

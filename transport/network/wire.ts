@@ -37,7 +37,10 @@ const MESSAGE_SIZE_HINT = 320;
 const ENTRY_SIZE_HINT = 112;
 /** Larger byte slices are written to the socket as separate parts, which avoids allocating a copy. */
 const MAX_COPIED_BYTES = 2048;
-/** Bounds the cached request, which is retained until replaced, even after stepping down. */
+/**
+ * A request with a larger entry is not cached. The cache keeps a request in memory until the next
+ * one replaces it, even after the leader steps down.
+ */
 const MAX_CACHED_ENTRY_BYTES = 8192;
 
 /** Returns how many bytes of a slice the encoder copies into its own buffer. */

@@ -68,7 +68,7 @@ export function hasIssuerIn(
  * OpenSSL otherwise insists on the root, which also admits the intermediate's siblings. Node's
  * `allowPartialTrustChain` is not an alternative: `tls.Server` ignores it.
  *
- * OpenSSL does not check the validity period of such an anchor, so an expired one loses its mark.
+ * OpenSSL does not check the validity period of a marked CA, so an expired CA is not marked.
  */
 export function trustAnchors(pem: string): string[] {
   const cas = parseCertificates(pem);
@@ -88,7 +88,7 @@ export function parseCertificates(pem: string): X509Certificate[] {
   return (pem.match(PEM_CERTIFICATE) ?? []).map((text) => new X509Certificate(text));
 }
 
-/** True if a certificate begins but does not end, so that `parseCertificates` would skip it. */
+/** True if `pem` contains a truncated certificate, which `parseCertificates` would skip. */
 export function hasIncompleteCertificate(pem: string): boolean {
   return /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/.test(pem.replace(PEM_CERTIFICATE, ''));
 }
@@ -146,7 +146,7 @@ export function parseChain(cert: string, caPEM: string): Chain {
   return { own, firstToExpire, isTrusted: signers.length > 0 };
 }
 
-/** Returns why identically configured members would reject this chain, or `null` if valid. */
+/** Returns why a member with the same CAs would reject this chain, or `null` if it is valid. */
 export function chainRejectionReason(
   { own, firstToExpire, isTrusted }: Chain,
   nowMs: number,

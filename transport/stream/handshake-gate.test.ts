@@ -50,7 +50,9 @@ const hasSecondAddress = process.platform !== 'darwin';
 it('refuses a long chain before TLS has received it', async () => {
   const { target, refusals } = await newLayer();
   await waitForClose(tls.connect({ ...target, ...slowChain(70), rejectUnauthorized: false }));
-  expect(refusals()).toEqual([expect.stringContaining(`at most ${MAX_HANDSHAKE_BYTES} bytes`)]);
+  expect(refusals()).toEqual([
+    expect.stringContaining(`exceeds the limit of ${MAX_HANDSHAKE_BYTES} bytes`),
+  ]);
 });
 
 it('admits three RSA-4096 certificates with a request of 1 MiB right behind them', async () => {

@@ -9,18 +9,19 @@ import { type Handshake, HandshakeScheduler } from './handshake-scheduler.ts';
 import { joinHostPort } from './socket-address.ts';
 
 /**
- * The most that TLS reads from a client before it is authenticated. OpenSSL checks every signature
- * in a chain in one uninterruptible call, so only the size of the chain bounds that call. Three
- * RSA-4096 certificates and a post-quantum key share need about 7 KiB.
+ * The maximum number of bytes that TLS reads from an unauthenticated client. OpenSSL checks every
+ * signature in a chain in one uninterruptible call, so the only way to limit that call's duration
+ * is to limit the chain's size. Three RSA-4096 certificates and a post-quantum key share need about
+ * 7 KiB.
  */
 export const MAX_HANDSHAKE_BYTES = 10 * 1024;
 
 /** Options for {@link HandshakeGate}. */
 export interface HandshakeGateOptions {
   readonly maxHandshakes: number;
-  /** The time from accepting a connection until its client must be authenticated. */
+  /** How long a client has to authenticate after its connection is accepted. */
   readonly timeoutMs: number;
-  /** Takes a completed handshake. Must destroy the socket synchronously to reject the client. */
+  /** Called when a handshake completes. To reject the client, destroy the socket synchronously. */
   secured(socket: tls.TLSSocket): void;
   /** Reports a handshake that failed. Its connection is already closed. */
   failed(address: ServerAddress, error: Error): void;
@@ -37,7 +38,10 @@ interface GateContext extends HandshakeGateOptions {
   startTLS(stream: Duplex, events: TLSEvents): void;
 }
 
-/** Log lines are rate-limited by error code, so these errors cannot hide a rejected certificate. */
+/**
+ * Creates an error with its own code. Log lines are rate-limited per error code, so a flood of
+ * these errors cannot suppress the line about a rejected certificate.
+ */
 function socketError(code: string, message: string): Error {
   return Object.assign(new Error(message), { code });
 }
@@ -50,9 +54,10 @@ function cpuMs(): number {
 type Callback = (error?: Error | null) => void;
 
 /**
- * The stream between a TCP socket and TLS. Until the client is authenticated, it holds input for
- * the scheduler; afterwards it passes everything through. It stays in place because Node can neither
- * limit what TLS reads from a TCP socket nor move a TLS session to another stream.
+ * The stream between a TCP socket and TLS. It is needed because Node cannot limit what TLS reads
+ * from a TCP socket. Until the client is authenticated, it holds input until the scheduler runs the
+ * handshake. Afterwards it passes everything through: it cannot be removed, because Node cannot
+ * move a TLS session to another stream.
  */
 class GatedStream extends Duplex implements Handshake {
   readonly source: string;
@@ -104,12 +109,12 @@ class GatedStream extends Duplex implements Handshake {
     if (this.destroyed) return isAuthenticated;
     if (!isAuthenticated && this.#passedBytes === MAX_HANDSHAKE_BYTES) {
       const text =
-        `expected a TLS handshake of at most ${MAX_HANDSHAKE_BYTES} bytes, got a longer one: ` +
+        `the TLS handshake exceeds the limit of ${MAX_HANDSHAKE_BYTES} bytes: ` +
         'use a shorter certificate chain';
       this.#refuseSoon(new RaftError('ERR_TLS', text));
       return false;
     }
-    // A member sends its first request right behind the handshake.
+    // A member sends its first request immediately after the handshake.
     if (allowed.length < held.length) this.push(held.subarray(allowed.length));
     if (this.#socket.readableEnded) this.#onEnd();
     else this.#socket.resume();
@@ -182,7 +187,10 @@ class GatedStream extends Duplex implements Handshake {
     else this.#state = 'authenticated';
   }
 
-  /** TLS reports its errors asynchronously. If the last input caused one, that error is logged. */
+  /**
+   * Refuses the client after pending I/O. TLS reports errors asynchronously, so if the last input
+   * caused one, the delay lets that error be logged instead of `error`.
+   */
   #refuseSoon(error: Error): void {
     systemClock.afterIO(() => this.#refuse(error));
   }
@@ -195,9 +203,10 @@ class GatedStream extends Duplex implements Handshake {
 }
 
 /**
- * Bounds what unauthenticated clients of a TLS server can cost: the bytes that TLS reads from each,
- * and through a {@link HandshakeScheduler}, their number and the time that they take. The gate's
- * callbacks replace the server's `secureConnection` and `tlsClientError` events.
+ * Limits the resources that unauthenticated clients of a TLS server can use. The gate limits the
+ * bytes that TLS reads from each client, and its {@link HandshakeScheduler} limits the number of
+ * handshakes and their CPU time. The gate's callbacks replace the server's `secureConnection` and
+ * `tlsClientError` events.
  */
 export class HandshakeGate {
   readonly #scheduler: HandshakeScheduler;
@@ -205,7 +214,8 @@ export class HandshakeGate {
   constructor(server: tls.Server, options: HandshakeGateOptions) {
     const scheduler = new HandshakeScheduler(options.maxHandshakes, { ...systemClock, cpuMs });
     this.#scheduler = scheduler;
-    // Node's own listener starts TLS on any duplex stream. It now runs when the scheduler says so.
+    // Node's own listener starts TLS on any duplex stream. Detach it, so that it can be called
+    // later, when the scheduler first runs the handshake.
     const listeners = server.listeners('connection');
     server.removeAllListeners('connection');
     const startTLS = (stream: Duplex, events: TLSEvents): void => {

@@ -1,6 +1,6 @@
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 
-/** No further step starts in an event loop turn once steps have used this much of it. */
+/** After running handshakes for this long, the scheduler yields to the event loop. */
 export const TURN_BUDGET_MS = 2;
 /** The time per second that all handshakes together may use. */
 export const TOTAL_MS_PER_SECOND = 250;
@@ -40,7 +40,7 @@ class TimeBudget {
     this.#msPerSecond = msPerSecond;
   }
 
-  /** The time from which more may be spent. */
+  /** The earliest time at which the budget is no longer overdrawn. */
   get availableAtMs(): number {
     return this.#fullAtMs - 1000;
   }
@@ -84,8 +84,8 @@ export class HandshakeScheduler {
   }
 
   /**
-   * Adds a handshake. At the limit, the address with the most handshakes loses its oldest. An
-   * address is thus guaranteed an equal share, and may use more while no other address needs it.
+   * Adds a handshake. At the limit, evicts the oldest handshake of the address that has the most.
+   * Each address is thus guaranteed an equal share, and may use more while there is room.
    */
   add(handshake: Handshake): void {
     const own = this.#sources.get(handshake.source) ?? {
@@ -100,12 +100,12 @@ export class HandshakeScheduler {
     let largest: Source | undefined;
     for (const [address, source] of this.#sources) {
       const { size } = source.handshakes;
-      // An address is remembered while it owes time, so that reconnecting does not clear the debt.
+      // Keep an address until its budget has refilled, so that reconnecting does not reset it.
       if (size === 0 && source.budget.isFull(nowMs)) this.#sources.delete(address);
       if (size > (largest?.handshakes.size ?? 0)) largest = source;
     }
     if (this.#count <= this.#maxHandshakes || largest === undefined) return;
-    // On a tie, the new connection's address gives way, unless that would shut it out entirely.
+    // On a tie, evict from the new connection's address, unless this is its only handshake.
     if (own.handshakes.size > 1 && own.handshakes.size === largest.handshakes.size) largest = own;
     const [oldest] = largest.handshakes.keys();
     if (oldest === undefined) return;
@@ -113,7 +113,7 @@ export class HandshakeScheduler {
     oldest.evict();
   }
 
-  /** Forgets a handshake that has ended. Does nothing if it is already forgotten. */
+  /** Stops tracking a handshake that has ended. Does nothing if it is not tracked. */
   remove(handshake: Handshake): void {
     if (this.#sources.get(handshake.source)?.handshakes.delete(handshake)) this.#count -= 1;
     if (this.#count === 0) this.#timer?.cancel();
@@ -157,7 +157,7 @@ export class HandshakeScheduler {
     }
   }
 
-  /** Returns the oldest handshake with input from the address that owes the least time. */
+  /** Returns the oldest handshake with input from the address with the most budget left. */
   #next(): { source: Source; handshake: Handshake } | undefined {
     let next: { source: Source; handshake: Handshake } | undefined;
     for (const source of this.#sources.values()) {
@@ -175,14 +175,14 @@ export class HandshakeScheduler {
     const earlierMs = source.handshakes.get(handshake) ?? 0;
     const startCpuMs = this.#clock.cpuMs();
     const isAuthenticated = handshake.step();
-    // A process pause is not the client's doing, and charging for it would lock members out.
+    // Cap the cost at the CPU time used. Charging for a process pause would lock members out.
     const costMs = Math.min(
       this.#clock.monotonicMs() - startMs,
       this.#clock.cpuMs() - startCpuMs + CPU_TICK_MS,
     );
     this.#budget.spend(costMs, startMs);
     if (isAuthenticated) {
-      // Many members can share an address, for example behind a proxy.
+      // Refund a successful handshake: many members can share an address, such as a proxy's.
       source.budget.refund(earlierMs);
       this.remove(handshake);
       return;

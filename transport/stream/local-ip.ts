@@ -37,7 +37,7 @@ export async function detectLocalIP(addresses: readonly ServerAddress[]): Promis
       errors.push(`${address}: ${asError(error).message}`);
     }
   }
-  const text = `expected a route to another server, got none (${errors.join('; ')})`;
+  const text = `no route to any other server (${errors.join('; ')})`;
   throw new RaftError(
     'ERR_NOT_ADVERTISABLE',
     `${text}: check the hostnames, or set the address explicitly`,

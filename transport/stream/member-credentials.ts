@@ -36,15 +36,15 @@ interface MemberCredentials extends NameChecks {
 }
 
 interface TrialHandshake {
-  /** `'OK'`, OpenSSL's error code, `'HANDSHAKE_FAILURE'`, or `null` if there is no verdict. */
+  /** `'OK'`, OpenSSL's error code, `'HANDSHAKE_FAILURE'`, or `null` if there is no result. */
   readonly code: string | null;
-  /** About how much a client with these credentials sends before it is authenticated. */
+  /** Roughly how many bytes a client with these credentials sends before it is authenticated. */
   readonly clientBytes: number;
 }
 
 /**
- * Has OpenSSL verify a member's certificate against the member's own CAs and CRLs, in an in-memory
- * handshake. Only the first round trip runs, because that is all that Node does synchronously.
+ * Runs an in-memory handshake, so that OpenSSL verifies a member's certificate against the member's
+ * own CAs and CRLs. Only the first round trip runs, because Node does the rest asynchronously.
  */
 function verifyInHandshake(context: tls.SecureContextOptions): TrialHandshake {
   const secureContext = tls.createSecureContext(context);
@@ -76,8 +76,8 @@ function verifyInHandshake(context: tls.SecureContextOptions): TrialHandshake {
   if (reply[0] === ALERT_RECORD) result = 'HANDSHAKE_FAILURE';
   else clientWire.emit('data', reply);
   for (const socket of [server, client]) socket.destroy();
-  // After its first record, the ServerHello, the reply has what a client would send next: the same
-  // chain, a signature and a Finished message.
+  // Estimate the client's remaining bytes from the server's reply. Apart from its first record, the
+  // ServerHello, it holds what a client would send: the chain, a signature and a Finished message.
   const skippedBytes = reply.length === 0 ? 0 : RECORD_HEADER_BYTES + reply.readUInt16BE(3);
   return { code: result, clientBytes: hello.length + reply.length - skippedBytes };
 }
@@ -105,7 +105,7 @@ function matches(name: string, certificate: X509Certificate): boolean {
   return tls.checkServerIdentity(name, certificate.toLegacyObject()) === undefined;
 }
 
-function unexpected(expected: string, got: X509Certificate): Error {
+function certificateMismatch(expected: string, got: X509Certificate): Error {
   return invalidConfig(`expected a certificate for ${expected}, got ${describeCertificate(got)}`);
 }
 
@@ -130,13 +130,14 @@ export function checkMemberCredentials(credentials: MemberCredentials): void {
         `certificate chain needs about ${handshakeBytes}: use a shorter certificate chain`,
     );
   }
-  // The handshake verified the certificate only as a server's. Without the extension, any use is valid.
+  // The handshake verified the certificate only for server authentication. A certificate without
+  // the extended key usage extension is valid for any purpose.
   const usages = chain.own.keyUsage ?? [SERVER_AUTH, CLIENT_AUTH];
   if (!usages.includes(SERVER_AUTH) || !usages.includes(CLIENT_AUTH)) {
-    throw unexpected('both server and client authentication', chain.own);
+    throw certificateMismatch('both server and client authentication', chain.own);
   }
   if (serverName !== undefined && !matches(serverName, chain.own)) {
-    throw unexpected(serverName, chain.own);
+    throw certificateMismatch(serverName, chain.own);
   }
 }
 
@@ -166,9 +167,9 @@ export function checkRenewedNames(
 ): void {
   if (renewed.raw.equals(old.raw)) return;
   if (isAllowed(old, checks) && !isAllowed(renewed, checks)) {
-    throw unexpected('one of allowedNames', renewed);
+    throw certificateMismatch('one of allowedNames', renewed);
   }
   if (checks.serverName === undefined && matches(host, old) && !matches(host, renewed)) {
-    throw unexpected(host, renewed);
+    throw certificateMismatch(host, renewed);
   }
 }

@@ -19,10 +19,13 @@ const MAX_MESSAGE_TYPE = 4;
  */
 export class Mux {
   readonly #port: StreamLayer;
-  /** By header; `null` for connections without one. */
+  /** Each protocol's accept queue, keyed by header. The key is `null` for standard Raft traffic. */
   readonly #layers = new Map<number | null, AcceptQueue>();
   readonly #unrouted = new Set<PeekedConnection>();
-  /** Connection limit per protocol, and for unrouted connections. Sized for two protocols. */
+  /**
+   * The connection limit for each protocol other than the main one, and for unrouted connections.
+   * The limits add up to the port's limit if there are two protocols.
+   */
   readonly #maxConnections: number;
   readonly #main: { readonly header: number | null; readonly maxConnections: number } | null;
   #isAccepting = false;

@@ -71,7 +71,8 @@ export const readLogger: Validator<Logger> = (name, value) => {
 };
 
 /**
- * Copies a secret. TLS and gossip exist only in Node, where slicing a `Buffer` yields a `Buffer`.
+ * Validates and copies a secret. `Uint8Array`'s `slice` returns a `Buffer` when called on one, so
+ * this module does not need the `Buffer` global, which browsers lack.
  */
 export const readSecret: Validator<PEM> = (name, value) => {
   if (typeof value === 'string') return value;

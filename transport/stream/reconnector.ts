@@ -73,7 +73,7 @@ export class Reconnector {
     });
   }
 
-  /** If `trust` differs from the current settings, starts to close sockets and returns true. */
+  /** If `trust` differs from the current settings, starts closing sockets and returns true. */
   update(trust: Trust): boolean {
     if (trust.text === this.#trust.text && trust.predicate === this.#trust.predicate) return false;
     this.#trust = trust;
@@ -90,7 +90,7 @@ export class Reconnector {
     return true;
   }
 
-  /** Closes the outdated sockets now, and no longer uses timers. Other sockets stay open. */
+  /** Closes outdated sockets immediately, now and after later updates. Other sockets stay open. */
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();

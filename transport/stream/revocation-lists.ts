@@ -14,7 +14,7 @@ const SCOPE_EXTENSION_IDS = new Set(['551d23', '551d1c', '551d1b']);
 /** A certificate revocation list (CRL). Node has no API to read one. */
 interface RevocationList {
   readonly pem: string;
-  /** Equal for two editions of the same list. */
+  /** Identifies the list by its issuer and scope extensions, which stay the same when reissued. */
   readonly scope: string;
   readonly issuedMs: number;
   readonly expiry: Expiry;
@@ -74,7 +74,7 @@ function parseBundle(bundle: string): RevocationList[] {
 export function parseRevocationLists(bundles: readonly string[]): RevocationList[] {
   const oldestFirst = bundles
     .flatMap(parseBundle)
-    // Of two editions issued in the same second, the longer one revokes more.
+    // If two editions were issued in the same second, prefer the longer one: it revokes more.
     .sort((a, b) => a.issuedMs - b.issuedMs || a.pem.trim().length - b.pem.trim().length);
   return [...new Map(oldestFirst.map((list) => [list.scope, list])).values()];
 }

@@ -75,7 +75,7 @@ export async function listenOn(
   const { host, port } = splitHostPort(bindAddr);
   checkOpenFiles();
 
-  // Otherwise node:cluster processes would share the port and receive each other's requests.
+  // Without `exclusive`, node:cluster workers would share the port and get each other's requests.
   const where = { port, exclusive: true };
   await once(server.listen(host === '' ? where : { ...where, host }), 'listening');
   try {

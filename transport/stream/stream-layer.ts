@@ -20,7 +20,7 @@ export interface StreamHandler {
 
 /** @internal What a stream layer knows about the client of an accepted connection. */
 export interface Origin {
-  /** With TLS, the role of the client certificate; otherwise, the scope of the bind address. */
+  /** With TLS, the client certificate's role. Without it, whether the bind address is loopback. */
   readonly kind: 'member' | 'reader' | 'loopback' | 'network';
   /** The name in the client certificate. */
   readonly name?: string;

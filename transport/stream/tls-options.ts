@@ -58,7 +58,7 @@ function bundleText(pems: PEM | PEM[]): string {
   return [pems].flat().map(pemText).join('\n');
 }
 
-/** Names a common reason why `cert` or `key` cannot be read, which OpenSSL's errors do not. */
+/** Looks for a common mistake in `cert` or `key`, because OpenSSL's errors do not explain them. */
 function findPEMMistake({ cert, key, passphrase = '' }: TLSCredentials): string | null {
   const hasCertificate = (pem: PEM) => pemText(pem).includes('CERTIFICATE-----');
   const hasKey = (pem: PEM) => pemText(pem).includes('PRIVATE KEY-----');
@@ -100,7 +100,7 @@ function buildContext(
   try {
     const chain = parseChain(pemText(cert), bundleText(ca));
     const privateKey = createPrivateKey(passphrase === undefined ? key : { key, passphrase });
-    // OpenSSL compares the two only if they are of the same type, such as RSA.
+    // OpenSSL checks that the key matches the certificate only if both use the same algorithm.
     if (!chain.own.checkPrivateKey(privateKey)) {
       throw new Error('key does not belong to the first certificate in cert');
     }

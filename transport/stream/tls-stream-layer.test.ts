@@ -207,7 +207,7 @@ describe('TLS client verification', () => {
     [
       'with a certificate from an untrusted CA',
       () => untrustedCA.member(),
-      expect.stringMatching(/^expected a valid .*: UNABLE_TO_VERIFY_LEAF_SIGNATURE .*by CN=theirs/),
+      expect.stringMatching(/^invalid peer .*: UNABLE_TO_VERIFY_LEAF_SIGNATURE .*by CN=theirs/),
     ],
     [
       'with an expired certificate',

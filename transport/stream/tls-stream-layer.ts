@@ -44,7 +44,7 @@ import {
 
 export type { PEM, TLSCredentials, TLSOptions } from './read-tls-options.ts';
 
-/** Maximum concurrent handshakes; beyond that, the address with the most loses its oldest. */
+/** Maximum concurrent handshakes. See `HandshakeScheduler.add` for which one is evicted. */
 export const MAX_HANDSHAKES = 256;
 
 /** Returns an error describing a client certificate and why OpenSSL rejected it. */
@@ -56,7 +56,7 @@ function verificationError(socket: tls.TLSSocket): Error {
     return new RaftError('ERR_TLS', 'tls: peer did not return a certificate');
   }
   const problem = presented === null ? code : `${code} (${presented})`;
-  return new RaftError('ERR_TLS', `expected a valid peer certificate: ${problem}`);
+  return new RaftError('ERR_TLS', `invalid peer certificate: ${problem}`);
 }
 
 /** Returns the peer's certificate chain, leaf first. */
@@ -83,7 +83,8 @@ function isMember(socket: tls.TLSSocket, raw: Buffer, known: TrustedCAs): boolea
 function connect(options: tls.ConnectionOptions): tls.TLSSocket {
   const socket = tls.connect(options);
   catchListenerErrors(socket, (error) => socket.destroy(error));
-  // Node calls this for `checkServerIdentity`, and the built-in version parses the entire chain.
+  // Node calls `getPeerCertificate` before `checkServerIdentity`. Replace it, because the built-in
+  // version parses the entire chain.
   Object.assign(socket, { getPeerCertificate: () => verifiedPeerCertificate(socket) });
   // Run before Node's listener, which destroys the socket and with it the certificate.
   return socket.prependOnceListener('secure', () => {
@@ -103,7 +104,7 @@ function connect(options: tls.ConnectionOptions): tls.TLSSocket {
 export class TLSStreamLayer implements StreamLayer {
   /** The incoming connection limit, derived from the process's file descriptor limit. */
   readonly maxConnections = maxIncomingConnections();
-  // Limits unauthenticated clients: only members get further than the handshake.
+  // Unauthenticated clients never get past the handshake, so this limits their connections.
   readonly #maxHandshakes = Math.min(MAX_HANDSHAKES, Math.floor(this.maxConnections / 2));
   readonly #server: tls.Server;
   readonly #address: ServerAddress;
@@ -241,7 +242,7 @@ export class TLSStreamLayer implements StreamLayer {
     this.#options = options;
   }
 
-  /** OpenSSL would keep trusting an intermediate CA that is a trust anchor after it expires. */
+  /** Stops trusting expired intermediate CAs, which OpenSSL still accepts as trust anchors. */
   #dropExpiredAnchors(): void {
     if (Date.now() < this.#options.nextCAExpiryMs) return;
     this.#useOptions(withoutExpiredAnchors(this.#options));
