@@ -222,6 +222,17 @@ describe('FileSnapshotStore', () => {
     expect(() => reader[Symbol.asyncIterator]()).toThrow('open the snapshot again');
   });
 
+  it('rejects a snapshot ID that is a path', async () => {
+    const store = await openStore();
+    const id = await takeSnapshot(store, 10);
+    for (const path of [`../snapshots/${id}`, `..\\snapshots\\${id}`, `${id}/`, '..', '.', '']) {
+      await expect(store.open(path)).rejects.toMatchObject({
+        code: 'ERR_SNAPSHOT_NOT_FOUND',
+        message: expect.stringContaining(JSON.stringify(path)),
+      });
+    }
+  });
+
   it('rejects a chunk that is not a Uint8Array', async () => {
     const sink = await (await openStore()).create(1, 1, 1, configuration, 1, addressTransport);
     const write: unknown = Reflect.apply(sink.write, sink, ['text']);

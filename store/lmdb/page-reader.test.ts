@@ -20,3 +20,14 @@ it.each<Corruption>(['cycle', 'shared leaf', 'shared value'])(
     });
   },
 );
+
+it('reports a branch page without children, instead of reading it as an empty tree', async () => {
+  const directory = await temporaryDirectory(onTestFinished);
+  const file = await PageReader.open(await writeCorruptLMDB(directory, 'empty branch'));
+  onTestFinished(() => file.close());
+  const errors: unknown[] = [];
+  for await (const _ of file.root((error) => errors.push(error)));
+  expect(errors).toMatchObject([
+    { code: 'ERR_STORE_CORRUPT', message: `branch page ${file.meta.main.root} has no children` },
+  ]);
+});

@@ -95,6 +95,15 @@ it('respects maxBytes with an async store that has no range reads', async () => 
 });
 
 describe('Entries cache', () => {
+  it('reports a miss, not an empty range, on either side of the cached entries', () => {
+    const entries = new Entries(new HookedStore());
+    entries.append(logsOf(8, 12), 0);
+    expect(entries.recent(7, 12, ALL)).toBeUndefined();
+    expect(entries.recent(8, 8, ALL)).toEqual(logsOf(8, 8));
+    expect(entries.recent(12, 13, ALL)).toEqual(logsOf(12, 12));
+    expect(entries.recent(13, 13, ALL)).toBeUndefined();
+  });
+
   it('replaces entries that were overwritten', async () => {
     const entries = new Entries(new HookedStore());
     entries.append(logsOf(1, 5), 0);
