@@ -14,7 +14,7 @@ const PAGE = 'docs/reference/benchmarks.md';
 type Section = 'chart' | 'tables' | 'tuning' | 'targets';
 
 /** Replaces the text between a section's markers. @throws Error if they are missing */
-export function replaceSection(page: string, part: Section, text: string): string {
+function replaceSection(page: string, part: Section, text: string): string {
   const begin = `<!-- ${part}: written by npm run bench -- publish -->`;
   const end = `<!-- end of the ${part} -->`;
   const from = page.indexOf(begin);
