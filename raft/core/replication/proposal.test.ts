@@ -2,6 +2,8 @@ import { describe, expect, it } from 'vitest';
 import {
   command,
   completeSend,
+  effectsOfKind,
+  headerOf,
   kindsOf,
   markAppended,
   newLeader,
@@ -16,6 +18,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { Timestamp } from '../../../internal/time/timestamp.ts';
 import { ErrNotLeader } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
+import { AppendEntriesRequest } from '../../ports/messages.ts';
 import { Effects } from '../effect.ts';
 import { stepMain } from '../step.ts';
 
@@ -69,4 +72,22 @@ describe('a proposal', () => {
     const out = step(newNode(), { kind: 'propose', proposals });
     expect(out.list).toEqual([{ kind: 'reject', proposals, error: ErrNotLeader }]);
   });
+});
+
+// Covers S58, #695
+it('stamps entries with the term in which the leader was elected', () => {
+  const { node, leadership } = newLeader();
+  node.currentTerm = 9;
+  const out = step(node, { kind: 'propose', proposals: [command] });
+  expect(singleEffect(out, 'startAppend').entries[0]?.term).toBe(leadership.term);
+});
+
+// Covers S58, #695
+it('rejects a proposal that follows a heartbeat with a higher term', () => {
+  const { node } = newLeader();
+  const request = new AppendEntriesRequest({ rpcHeader: headerOf('b'), term: 9 });
+  step(node, { kind: 'appendEntries', request, requestID: 1 });
+  const out = step(node, { kind: 'propose', proposals: [command] });
+  expect(effectsOfKind(out, 'startAppend')).toEqual([]);
+  expect(singleEffect(out, 'reject').proposals).toEqual([command]);
 });

@@ -395,3 +395,18 @@ function votersOf({ nodes }: ClusterWithLeader): Configuration {
   const suffrage = ServerSuffrage.Voter;
   return new Configuration(nodes.nodes.map(({ id, address }) => ({ suffrage, id, address })));
 }
+
+describe('two of three servers', () => {
+  // Covers #472
+  it.each([1, 2, 3, 4, 5, 6, 7, 8])(
+    'elect a new leader after the old one stops, seed %i',
+    async (seed) => {
+      const { nodes, time, leader, others } = await startWithLeader(3, {}, seed);
+      const [first, second] = firstOf(others, 2);
+      await time.result(leader.stop());
+      const next = await nodes.leader([first, second]);
+      expect(await time.error(next.raft.apply(utf8('x')))).toBeNull();
+      for (const node of others) await time.result(node.stop());
+    },
+  );
+});

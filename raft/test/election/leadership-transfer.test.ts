@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import type { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -168,6 +168,33 @@ describe('a leadership transfer', () => {
     );
     expect(await time.result(rpc)).toBeInstanceOf(TimeoutNowResponse);
     await expectLeader(nodes, target);
+    await nodes.close();
+  });
+});
+
+describe('an unfinished leadership transfer', () => {
+  // Covers S45, #696
+  it('does not block writes once the node is re-elected', async () => {
+    const { nodes, time, leader, raft, others } = await startWithLeader(3, {
+      config: { electionTimeout: 500 },
+    });
+    const [target, other] = firstOf(others, 2);
+    nodes.isolate(target);
+    await time.result(raft.apply(utf8('target lacks it')));
+    const transfer = raft.leadershipTransferToServer(target.id, target.address);
+    await time.pass(5);
+    nodes.isolate(leader);
+    await time.until(() => !leader.isLeader, 'it steps down');
+    expect(await time.error(transfer)).toBeNull();
+    nodes.connect();
+    const next = await nodes.leader();
+    if (next !== leader) {
+      const back = next.raft.leadershipTransferToServer(leader.id, leader.address);
+      expect(await time.error(back)).toBeNull();
+    }
+    await time.until(() => leader.isLeader, 'it leads again');
+    expect(await time.error(raft.apply(utf8('again')))).toBeNull();
+    await nodes.waitForConvergence(2, [leader, target, other]);
     await nodes.close();
   });
 });

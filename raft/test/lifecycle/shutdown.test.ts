@@ -125,3 +125,34 @@ it('stops all three servers within two election timeouts on simultaneous shutdow
   await time.result(Promise.all(nodes.nodes.map(({ raft }) => raft.shutdown().error())));
   expect(time.scheduler.nowMs - startMs).toBeLessThanOrEqual(2 * ELECTION_TIMEOUT_MS);
 });
+
+describe('a shutdown', () => {
+  // Covers #268
+  it('completes at any point during a snapshot', async () => {
+    const config = { snapshotThreshold: 1, snapshotInterval: 5, trailingLogs: 0 };
+    for (let delayMs = 0; delayMs < 20; delayMs += 1) {
+      const { time, raft } = await startWithLeader(1, { config });
+      for (let i = 0; i < 5; i += 1) raft.apply(utf8(`${i}`));
+      await time.pass(delayMs);
+      const snapshot = raft.snapshot();
+      expect(await time.error(raft.shutdown(), 100)).toBeNull();
+      await time.error(snapshot, 1);
+    }
+  });
+
+  // Covers #312
+  it('completes after a leader change while a peer is unresponsive', async () => {
+    const { time, leader, raft, others } = await startWithLeader(3);
+    const [paused, next] = firstOf(others, 2);
+    expect(await time.error(raft.leadershipTransferToServer(next.id, next.address))).toBeNull();
+    await time.until(() => next.isLeader, 'the other leads');
+    paused.clock.pause();
+    next.raft.apply(utf8('x'));
+    await time.pass(20);
+    for (const node of [leader, next]) {
+      expect(await time.error(node.raft.shutdown(), 100)).toBeNull();
+    }
+    paused.clock.resume();
+    await time.result(paused.stop());
+  });
+});

@@ -292,3 +292,37 @@ describe('ApplyFuture.outcome', () => {
     await cluster.nodes.close();
   });
 });
+
+describe('commands queued for the FSM', () => {
+  // Covers S143
+  it('fail with an unknown outcome when the node shuts down', async () => {
+    const fsm = new ListFSM();
+    const { time, leader, raft } = await startWithLeader(1, { fsm });
+    const gate = new Gate();
+    fsm.onApply = gate.pass;
+    const futures = Array.from({ length: 10 }, (_, i) => raft.apply(utf8(`${i}`)));
+    await time.until(
+      () => gate.waiting === 1 && raft.appliedIndex() === 12,
+      'the FSM has all of them',
+    );
+    const shutdown = raft.shutdown();
+    const results: unknown[] = [];
+    for (const future of futures) results.push(await time.error(future), future.outcome());
+    expect(results).toEqual(futures.flatMap(() => [ErrRaftShutdown, 'unknown']));
+    gate.open();
+    expect(await time.error(shutdown)).toBeNull();
+    expect(leader.applied).toEqual(['0']);
+  });
+});
+
+describe('a partitioned leader', () => {
+  // Covers S166
+  it('reports the outcome of a lost write as unknown', async () => {
+    const { nodes, time, leader, raft, others } = await startWithLeader(3);
+    nodes.isolate(leader);
+    const lost = raft.apply(utf8('lost'));
+    expect([await time.error(lost), lost.outcome()]).toEqual([ErrLeadershipLost, 'unknown']);
+    await nodes.leader(others);
+    await nodes.close();
+  });
+});

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { firstOf, standaloneTransport, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
-import { headerOf } from '../../../dev/fixtures/core.ts';
+import { elect, headerOf, leadershipOf, newNode, step } from '../../../dev/fixtures/core.ts';
 import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';
 
@@ -54,5 +54,25 @@ describe('verifyLeader', () => {
     expect(await time.error(raft.verifyLeader())).toBe(ErrLeadershipLost);
     expect([leader.isLeader, time.scheduler.nowMs - start >= 20]).toEqual([false, true]);
     await nodes.close();
+  });
+});
+
+describe('verifyLeader with an unreachable follower', () => {
+  // Covers S69, #291, #292
+  it('does not leak pending requests', async () => {
+    const { nodes, time, leader, raft, others } = await startWithLeader(3);
+    const [dead] = firstOf(others, 1);
+    nodes.isolate(dead);
+    for (let i = 0; i < 300; i += 1) expect(await time.error(raft.verifyLeader())).toBeNull();
+    expect(leader.isLeader).toBe(true);
+    await nodes.close();
+
+    const node = newNode();
+    elect(node);
+    const { reads } = leadershipOf(node);
+    for (let requestID = 10; requestID < 1000; requestID += 1)
+      step(node, { kind: 'verify', requestID });
+    expect(reads.takeConfirmed(Number.MAX_SAFE_INTEGER)).toHaveLength(990);
+    expect(reads.isEmpty).toBe(true);
   });
 });
