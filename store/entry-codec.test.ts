@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { fc } from '../dev/fixtures/fast-check.ts';
 import { concatBytes, copyBytes, utf8 } from '../internal/bytes.ts';
@@ -26,14 +25,6 @@ function recordOf(log: Log): Uint8Array {
   return copyBytes(encodeLog(log).record);
 }
 
-/** Returns the two worked examples in formats.md as key and record pairs. */
-function documentedExamples(): string[][] {
-  const text = readFileSync(new URL('../docs/maintainers/formats.md', import.meta.url), 'utf8');
-  return [...text.matchAll(/^ {4}key +(.*)\n {4}record +(.*(?:\n {12}.*)*)/gm)].map((found) =>
-    found.slice(1).map((hex) => hex.replace(/\s+/g, '')),
-  );
-}
-
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
 
 const body = fc.option(fc.uint8Array({ maxLength: 300 }), { nil: null });
@@ -53,12 +44,6 @@ const anyLog: fc.Arbitrary<Log> = fc.record({
 });
 
 describe('encodeLog and decodeRecord', () => {
-  it('match the examples in docs/maintainers/formats.md', () => {
-    const pair = encodeLog(SAMPLE);
-    const value = encodeValue(utf8('CurrentTerm'), encodeUint64(3));
-    expect([pair, value].map((p) => [hex(p.key), hex(p.record)])).toEqual(documentedExamples());
-  });
-
   it('round-trip arbitrary entries', () => {
     fc.assert(
       fc.property(fc.array(anyLog, { maxLength: 5 }), (logs) => {

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { GAUGES } from '../../addons/admin/signals/gauges.ts';
 import { METRICS, type MetricSpec } from '../../raft/ports/metrics.ts';
 import { readText } from '../lint/source-tree.ts';
 
@@ -32,4 +33,10 @@ it('has legacy names for exactly the metrics labelled peer_id, as documented', (
   expect(specs.filter(([, spec]) => spec.hasLegacyName)).toEqual(
     specs.filter(([, spec]) => spec.label === 'peer_id'),
   );
+});
+
+it("lists exactly the monitor's gauges in docs/operations/monitoring.md", () => {
+  const page = readText('docs/operations/monitoring.md');
+  const names = Object.keys(GAUGES).map((name) => name.replaceAll('.', '_'));
+  expect(page.match(/(?<=^\| `)raft_\w+/gm)).toEqual(names);
 });

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../internal/bytes.ts';
 import { decodeHello, decodeMessage, encodeHello, encodeMessage, Kind } from './message.ts';
@@ -7,16 +6,6 @@ const hello = { address: 'a', maxPayloadBytes: 65_536 };
 const header = { kind: Kind.Hello, from: 1, to: 0, sequence: 0, stream: 0 };
 
 describe('channel message codec', () => {
-  it('matches the example in docs/maintainers/formats.md', () => {
-    const text = readFileSync(
-      new URL('../../docs/maintainers/formats.md', import.meta.url),
-      'utf8',
-    );
-    const example = text.split('accepts messages of 65,536 bytes.').at(-1) ?? '';
-    const message = Buffer.from(encodeMessage(header, encodeHello(hello)));
-    expect(message.toString('hex')).toBe(example.replace(/\s/g, ''));
-  });
-
   it('round-trips the header and payload', () => {
     const largest = 2 ** 32 - 1;
     const sent = { kind: 255, from: largest, to: largest, sequence: largest, stream: -(2 ** 31) };

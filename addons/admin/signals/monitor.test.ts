@@ -1,10 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { PrometheusExporter, PrometheusSerializer } from '@opentelemetry/exporter-prometheus';
 import { MeterProvider } from '@opentelemetry/sdk-metrics';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger.ts';
 import { ListFSM } from '../../../dev/fixtures/runtime.ts';
-import { ROOT } from '../../../dev/root.ts';
 import { Configuration, defaultConfig, newRaft, seededRandom } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { RequestVoteRequest } from '../../../raft/ports/messages.ts';
@@ -14,7 +12,6 @@ import { VirtualClock } from '../../../testing/kit/virtual-clock.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import { DISKLESS_WORKER_PREFIX } from '../diskless-workers.ts';
 import { serveAdmin } from '../serve-admin.ts';
-import { GAUGES } from './gauges.ts';
 
 /** A clock that can jump forward, simulating a blocked process. */
 class JumpingClock extends VirtualClock {
@@ -214,11 +211,5 @@ describe('gauges', () => {
     expect(Object.keys(await scrape('raft_follower_lag_entries'))).toHaveLength(2);
     expect(await scrapeText()).toContain('peer_id="workers"');
     expect(await scrapeText()).not.toContain(DISKLESS_WORKER_PREFIX);
-  });
-
-  it('are all documented in docs/operations/monitoring.md', () => {
-    const page = readFileSync(`${ROOT}/docs/operations/monitoring.md`, 'utf8');
-    const names = Object.keys(GAUGES).map((name) => name.replaceAll('.', '_'));
-    expect(page.match(/(?<=^\| `)raft_\w+/gm)).toEqual(names);
   });
 });
