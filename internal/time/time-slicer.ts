@@ -1,6 +1,6 @@
 import { type Clock, hasFakeTimers, systemClock } from './clock.ts';
 
-/** How long encoding or decoding may run before it yields to the event loop. */
+/** How long work may run before it yields, so that heartbeats and reads are not delayed. */
 const SLICE_MS = 5;
 
 type SliceClock = Pick<Clock, 'monotonicMs' | 'afterIO'>;
@@ -15,29 +15,51 @@ function areTimersReplaced(): boolean {
   return hasFakeTimers() || globalThis.setImmediate !== realSetImmediate;
 }
 
-/** Divides one snapshot or restore into time slices: `if (slices.isDue) await slices.next()`. */
+/** Divides long-running work into time slices: `if (slices.isDue) await slices.next()`. */
 export class TimeSlices {
   readonly #clock: SliceClock;
   readonly #signal: AbortSignal | undefined;
-  #endMs: number;
+  #startMs: number;
 
   /** Without a clock, the work is never interrupted. */
   constructor(clock = FROZEN_CLOCK, signal?: AbortSignal) {
     this.#clock = clock;
     this.#signal = signal;
-    this.#endMs = clock.monotonicMs() + SLICE_MS;
+    this.#startMs = clock.monotonicMs();
   }
 
   /** True if the current slice is used up. */
   get isDue(): boolean {
-    return this.#clock.monotonicMs() >= this.#endMs;
+    return this.isDueAt(this.#clock.monotonicMs());
+  }
+
+  /** Like {@link isDue}, for a caller that has just read the clock. */
+  isDueAt(nowMs: number): boolean {
+    return nowMs - this.#startMs >= SLICE_MS;
+  }
+
+  /** Starts a new slice without yielding, for work that resumes after being idle. */
+  restart(): void {
+    this.#startMs = this.#clock.monotonicMs();
   }
 
   /** Yields for one event loop turn and starts a new slice. Rejects if the work was cancelled. */
   async next(): Promise<void> {
     await new Promise<void>((resume) => this.#clock.afterIO(resume));
     this.#signal?.throwIfAborted();
-    this.#endMs = this.#clock.monotonicMs() + SLICE_MS;
+    this.restart();
+  }
+}
+
+/** Forwards `parts`, and yields to the event loop whenever a time slice is used up. */
+export async function* timeSliced<T>(
+  parts: AsyncIterable<T>,
+  clock: SliceClock,
+): AsyncGenerator<T, void> {
+  const slices = new TimeSlices(clock);
+  for await (const part of parts) {
+    yield part;
+    if (slices.isDue) await slices.next();
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Log, ServerID } from '../../../index.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
-import { checkResponses, copyLog, copyValue } from '../../../raft/internal.ts';
+import { checkResponses, copyLog, copyValue, TimeSlices } from '../../../raft/internal.ts';
 import { type BuiltInLog, BuiltInMachine } from './built-in.ts';
 import type { SessionInput } from './client-session.ts';
 import type { SessionCommand } from './entry.ts';
@@ -23,9 +23,6 @@ export interface CommandRunOptions {
   readonly notifyClient: (input: SessionInput) => void;
 }
 
-/** A slow batch yields after this time, so that heartbeats and reads are not delayed. */
-const SLICE_MS = 5;
-
 /** A command that its session has accepted. */
 export interface AcceptedCommand {
   readonly entry: SessionCommand;
@@ -43,15 +40,15 @@ export class CommandRun {
   /** The index range being processed, which is reported if an error is thrown. */
   readonly currentRange = { first: 0, last: 0 };
   readonly #options: CommandRunOptions;
+  readonly #slices: TimeSlices;
   #target: MachineAdapter | null = null;
   #version = 0;
   #isBuiltIn = false;
   #commands: AcceptedCommand[] = [];
-  #sliceStartMs: number;
 
   constructor(options: CommandRunOptions) {
     this.#options = options;
-    this.#sliceStartMs = options.clock.monotonicMs();
+    this.#slices = new TimeSlices(options.clock);
   }
 
   /** The name of the state machine with pending commands; `null` if there are none. */
@@ -84,7 +81,7 @@ export class CommandRun {
     this.#isBuiltIn = target.machine instanceof BuiltInMachine;
     if (target.apply !== null) {
       for (const one of commands) {
-        if (this.#isSliceOver()) yield this.#pause();
+        if (this.#slices.isDue) yield this.#slices.next();
         this.setCurrentRange(one.log);
         const result = target.apply(one.command, this.#logOf(one), version);
         const reporting = this.#report(one, isPromiseLike(result) ? yield result : result);
@@ -92,7 +89,7 @@ export class CommandRun {
       }
       return;
     }
-    if (this.#isSliceOver()) yield this.#pause();
+    if (this.#slices.isDue) yield this.#slices.next();
     this.setCurrentRange(first.log, last.log);
     const batch = commands.map((one) => ({ command: one.command, log: this.#logOf(one) }));
     const result = target.applyBatch(batch, last.log, version);
@@ -124,15 +121,5 @@ export class CommandRun {
     if (stored !== undefined) return stored.then(() => notifyClient(input));
     notifyClient(input);
     return undefined;
-  }
-
-  #isSliceOver(): boolean {
-    return this.#options.clock.monotonicMs() - this.#sliceStartMs >= SLICE_MS;
-  }
-
-  async #pause(): Promise<void> {
-    const { clock } = this.#options;
-    await new Promise<void>((resume) => clock.afterIO(resume));
-    this.#sliceStartMs = clock.monotonicMs();
   }
 }

@@ -1,10 +1,11 @@
 import { bytesEqual } from '../../../internal/bytes.ts';
+import { timeSliced } from '../../../internal/time/time-slicer.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import { isItemized, type StateItem } from '../../typed/state-item.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { snapshotLiveFSM } from '../snapshot/persist.ts';
-import { SnapshotStream, timeSliced } from '../snapshot/snapshot-stream.ts';
+import { SnapshotStream } from '../snapshot/snapshot-stream.ts';
 
 /** The FSM's state as items, or as raw bytes if the FSM is not itemized. */
 export type StateParts = AsyncIterable<StateItem | Uint8Array>;

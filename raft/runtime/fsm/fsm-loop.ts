@@ -4,7 +4,7 @@ import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
-import { timeSlicerOf } from '../../../internal/time/time-slicer.ts';
+import { TimeSlices, timeSlicerOf } from '../../../internal/time/time-slicer.ts';
 import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
 import {
   type BatchingFSM,
@@ -26,9 +26,6 @@ import { BarrierReads } from './barrier-reads.ts';
 import { EntryApplier } from './entry-applier.ts';
 
 const { LogCommand, LogBarrier, LogConfiguration } = LogType;
-
-/** The FSM yields after this time, so that heartbeats and reads are not delayed. */
-const SLICE_MS = 5;
 
 const CANCELLED_BY_RESTORE = 'snapshot cancelled because the FSM is restoring another snapshot';
 
@@ -99,6 +96,8 @@ export class FsmLoop {
   readonly #logger: Logger;
   readonly #telemetry: Telemetry;
   readonly #applier: EntryApplier;
+  /** Keeps a slow FSM from delaying heartbeats (invariant 14: bound queues and long tasks). */
+  readonly #slices: TimeSlices;
   #epoch: StateEpoch;
   /** Entries up to here may be applied. */
   #enqueued: number;
@@ -118,7 +117,6 @@ export class FsmLoop {
   /** The running loop, or `null` when there are no entries or tasks to process. */
   #run: Promise<void> | null = null;
   #countdown: { commands: number; readonly onEnd: () => void } | null = null;
-  #sliceStartMs = 0;
   #stopped: Error | null = null;
 
   /**
@@ -139,6 +137,7 @@ export class FsmLoop {
     this.#maxBatch = dependencies.config.maxAppendEntries;
     this.#logger = node.logger;
     this.#telemetry = telemetry;
+    this.#slices = new TimeSlices(context.clock);
     this.#enqueued = node.lastApplied;
     this.#finished = node.snapshotIndex;
     this.#replayedTo = node.lastApplied;
@@ -293,7 +292,7 @@ export class FsmLoop {
     try {
       // Wait one microtask, so that everything enqueued in this turn forms one batch.
       await null;
-      this.#sliceStartMs = this.#context.clock.monotonicMs();
+      this.#slices.restart();
       while (this.#stopped === null) {
         const task = this.#tasks.at(0);
         if (task !== undefined && task.after() <= this.#finished) {
@@ -310,8 +309,7 @@ export class FsmLoop {
           break;
         }
         if (this.#finished === this.#enqueued) continue;
-        const spentMs = this.#context.clock.monotonicMs() - this.#sliceStartMs;
-        if (spentMs >= SLICE_MS) await this.#yield();
+        if (this.#slices.isDue) await this.#slices.next();
       }
     } catch (error) {
       this.#stopped ??= asError(error);
@@ -320,15 +318,6 @@ export class FsmLoop {
       this.#run = null;
       this.#telemetry.fsmThreadSaturation?.sleeping();
     }
-  }
-
-  /**
-   * Yields to the event loop, so that heartbeats and reads are not delayed (invariant 14: bound
-   * queues and long tasks).
-   */
-  async #yield(): Promise<void> {
-    await new Promise<void>((resume) => this.#context.clock.afterIO(resume));
-    this.#sliceStartMs = this.#context.clock.monotonicMs();
   }
 
   /** Applies the next batch. Returns a promise only if it cannot finish synchronously. */
@@ -401,8 +390,8 @@ export class FsmLoop {
     for (let at = start; at < logs.length; at += 1) {
       const log = logs[at];
       if (log === undefined || this.#stopped !== null) break;
-      if (nowMs - this.#sliceStartMs >= SLICE_MS)
-        return this.#yield().then(() => this.#applyFrom(logs, at));
+      if (this.#slices.isDueAt(nowMs))
+        return this.#slices.next().then(() => this.#applyFrom(logs, at));
       const startMs = nowMs;
       const response = this.#applier.applyOne(this.#fsm, log);
       if (isPromiseLike(response)) {

@@ -1,5 +1,6 @@
 import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { timeSliced } from '../../../internal/time/time-slicer.ts';
 import { encodePeers } from '../../configuration-codec.ts';
 import type { FullSnapshotOptions } from '../../durable/open-state.ts';
 import { asError } from '../../errors.ts';
@@ -8,7 +9,7 @@ import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import type { DurableState } from './durable-state.ts';
 import { findConfigurationAt } from './snapshot-configuration.ts';
-import { type SnapshotStream, STREAM_CHUNK_BYTES, timeSliced } from './snapshot-stream.ts';
+import { type SnapshotStream, STREAM_CHUNK_BYTES } from './snapshot-stream.ts';
 
 /** A snapshot left unread for this long is released, because it pins more space with each write. */
 export const IDLE_TIMEOUT_MS = 30_000;

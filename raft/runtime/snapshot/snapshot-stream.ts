@@ -1,12 +1,9 @@
 import { copyBytes } from '../../../internal/bytes.ts';
 import { fillYoungHeap } from '../../../internal/gc.ts';
-import type { Clock } from '../../../internal/time/clock.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { persistInto } from './persist.ts';
 
-/** How long a full read of the state may run before yielding to the event loop. */
-const SLICE_MS = 5;
 export const STREAM_CHUNK_BYTES = 256 * 1024;
 /** Roughly how many times each byte is copied between the database and the network. */
 const BUFFERS_PER_BYTE = 4;
@@ -83,19 +80,5 @@ export class SnapshotStream {
     } catch (error) {
       await writer.abort(error).catch(() => {}); // the stream was already aborted
     }
-  }
-}
-
-/** Forwards `parts`, yielding to the event loop so that heartbeats and commands can run. */
-export async function* timeSliced<T>(
-  parts: AsyncIterable<T>,
-  clock: Clock,
-): AsyncGenerator<T, void> {
-  let startMs = clock.monotonicMs();
-  for await (const part of parts) {
-    yield part;
-    if (clock.monotonicMs() - startMs < SLICE_MS) continue;
-    await new Promise<void>((resume) => clock.afterIO(resume));
-    startMs = clock.monotonicMs();
   }
 }
