@@ -124,18 +124,18 @@ function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effe
   node.lastApplied = index;
   node.commitIndex = Math.max(node.commitIndex, index);
   const { configurations } = node;
-  if (configurations.committedIndex < configurationIndex) {
+  const isNewerThanCommitted = configurations.committedIndex < configurationIndex;
+  const replacesLatest = !keepsSuffix || configurations.latestIndex <= index;
+  if (isNewerThanCommitted) {
     node.formerMembers.recordRemovals(configurations.committed, configuration, configurationIndex);
   }
-  if (!keepsSuffix || configurations.committedIndex < configurationIndex) {
+  if (isNewerThanCommitted || replacesLatest) {
     configurations.committed = configuration;
     configurations.committedIndex = configurationIndex;
   }
-  if (!keepsSuffix || configurations.latestIndex <= index) {
+  if (replacesLatest) {
     configurations.latest = configuration;
     configurations.latestIndex = configurationIndex;
-    configurations.committed = configuration;
-    configurations.committedIndex = configurationIndex;
   }
   if (keepsSuffix) {
     compactUpTo(node, index, out);
