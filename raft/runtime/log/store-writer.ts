@@ -173,7 +173,7 @@ export class StoreWriter {
   /** Saves the index that this server must reach before it may campaign. */
   persistCampaignIndex(index: number): Promise<void> {
     const { stable } = this.#context.dependencies;
-    return this.#enqueue('persistCatchUpIndex', () => writeRecord(stable, CAMPAIGN_INDEX, index));
+    return this.#enqueue('persistCampaignIndex', () => writeRecord(stable, CAMPAIGN_INDEX, index));
   }
 
   /** Saves the marker that lets startup detect an interrupted restore. */
