@@ -33,24 +33,19 @@
  * @packageDocumentation
  */
 
-import {
-  ComponentLogger,
-  rateLimitWarnings,
-  supportsLogger,
-} from './internal/log/component-logger.ts';
-import { newDefaultLogger } from './internal/log/default-logger.ts';
+import { newNodeLogger, supportsLogger } from './internal/log/component-logger.ts';
 import { named } from './internal/log/logger.ts';
 import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
 import { checkComponents } from './raft/arguments.ts';
-import { type Config, clockOf, validateConfig } from './raft/config.ts';
+import { type Config, clockOf, copyConfig, outputLoggerOf } from './raft/config.ts';
 import type { DurableFSM } from './raft/ports/durable-fsm.ts';
 import type { FSM } from './raft/ports/fsm.ts';
 import type { LogStore } from './raft/ports/log.ts';
 import type { SnapshotStore } from './raft/ports/snapshot.ts';
 import type { StableStore } from './raft/ports/stable.ts';
 import type { Transport } from './raft/ports/transport.ts';
-import { type Raft, newRaft as startRaft } from './raft/raft.ts';
+import { type Raft, startNode } from './raft/raft.ts';
 
 export { Channel, ChannelClosedError } from './internal/channel.ts';
 export { tuneGC } from './internal/gc.ts';
@@ -248,13 +243,12 @@ export async function newRaft(
   snaps: SnapshotStore,
   trans: Transport,
 ): Promise<Raft> {
-  validateConfig(conf);
+  const config = copyConfig(conf);
   checkComponents({ fsm, logs, stable, snaps, trans });
-  const logger = conf.logger ?? newDefaultLogger('raft', conf.logOutput, conf.logLevel);
-  if (supportsLogger(trans)) trans.useLogger(named(logger, 'raft-net'));
-  if (supportsLogger(snaps)) snaps.useLogger(named(logger, 'snapshot'));
+  const output = outputLoggerOf(conf);
+  if (supportsLogger(trans)) trans.useLogger(named(output, 'raft-net'));
+  if (supportsLogger(snaps)) snaps.useLogger(named(output, 'snapshot'));
   const meter = conf.meter ?? openTelemetryMeter();
-  const limited = rateLimitWarnings(new ComponentLogger('raft', logger), clockOf(conf));
-  const config = { ...conf, logger: limited, meter };
-  return startRaft(config, fsm, logs, stable, snaps, trans, newMeterSink);
+  const logger = newNodeLogger(output, clockOf(conf));
+  return startNode({ ...config, logger, meter }, fsm, logs, stable, snaps, trans, newMeterSink);
 }

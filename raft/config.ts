@@ -3,6 +3,7 @@ import type { Channel } from '../internal/channel.ts';
 import { checkMethods, checkObject, invalidConfig } from '../internal/checks.ts';
 import { findMisspelled } from '../internal/edit-distance.ts';
 import { ComponentLogger } from '../internal/log/component-logger.ts';
+import { newDefaultLogger } from '../internal/log/default-logger.ts';
 import type { LineOutput } from '../internal/log/log-output.ts';
 import {
   assertLogLevel,
@@ -324,12 +325,16 @@ const MAX_ELECTION_TIMEOUT_MS = 86_400_000;
 /** The keys that a config may have. */
 const CONFIG_KEYS: readonly string[] = Object.keys(VALIDATORS);
 
+const checkIsObject = withCode('ERR_INVALID_CONFIG', (name, config) => {
+  checkObject(name, 'an object like the result of defaultConfig()', config);
+});
+
 /**
  * Checks the type of every field. JavaScript callers can pass anything, and the range checks would
  * not reject NaN or a string.
  */
 const checkTypes = withCode('ERR_INVALID_CONFIG', (name, config) => {
-  checkObject(name, 'an object like the result of defaultConfig()', config);
+  checkIsObject(name, config);
   const misspelled = findMisspelled(Object(config), CONFIG_KEYS);
   if (misspelled !== null) throw invalidConfig(`config has an unknown key ${misspelled}`);
   for (const [key, validate] of Object.entries(VALIDATORS)) validate(key, Object(config)[key]);
@@ -392,6 +397,14 @@ export function validateConfig(config: Config): void {
   }
 }
 
+/** Returns a validated copy. It is the copy that is checked, because it lacks inherited fields. */
+export function copyConfig(config: Config): Config {
+  checkIsObject('config', config);
+  const copy = { ...config };
+  validateConfig(copy);
+  return copy;
+}
+
 /** Warns or throws if fake timers are installed: the node would hang or report wrong times. */
 export function checkFakeTimers(config: Config): void {
   if (config.clock !== undefined || !hasFakeTimers()) return;
@@ -402,9 +415,15 @@ export function checkFakeTimers(config: Config): void {
   loggerOf(config).warn({}, text);
 }
 
-/** Returns the configured logger, or a silent one. */
+/** Returns the user's logger, or one that writes hclog-format lines to `logOutput`. */
+export function outputLoggerOf({ logger, logOutput, logLevel }: Config): Logger {
+  return logger ?? newDefaultLogger('raft', logOutput, logLevel);
+}
+
+/** Returns the configured logger, wrapped unless `newRaft` has done so, or a silent one. */
 export function loggerOf({ logger }: Config): Logger {
-  return logger === undefined ? silentLogger : new ComponentLogger('raft', logger);
+  if (logger === undefined) return silentLogger;
+  return logger instanceof ComponentLogger ? logger : new ComponentLogger('raft', logger);
 }
 
 /** Returns the configured clock, or the system clock. */

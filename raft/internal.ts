@@ -62,7 +62,6 @@ export {
   writeRecord,
 } from './ports/stable.ts';
 export { supportsClose } from './ports/transport.ts';
-export type { newRaft } from './raft.ts';
 export type { StateParts } from './runtime/fsm/barrier-reads.ts';
 export { compareSnapshots, type DataLoss } from './runtime/log/usable-log.ts';
 export { RaftState } from './state.ts';

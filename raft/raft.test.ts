@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ExtendedHookedStore } from '../dev/fixtures/hooked-store.ts';
 import { Gate, TestCluster, type TestNode, type TestNodeOptions } from '../dev/fixtures/runtime.ts';
+import { newRaft } from '../index.ts';
 import { utf8 } from '../internal/bytes.ts';
 import { hasExistingState } from './bootstrap.ts';
 import { Configuration, ServerSuffrage } from './configuration.ts';
@@ -13,7 +14,6 @@ import {
   ErrRaftShutdown,
 } from './errors.ts';
 import type { ApplyFuture } from './future.ts';
-import { newRaft } from './raft.ts';
 import { RaftState } from './state.ts';
 
 /** Starts a cluster of `count` voters, and returns its leader and followers. */
@@ -119,6 +119,12 @@ describe('starting and stopping', () => {
     const bad = { ...config, heartbeatTimeout: 1 };
     const start = newRaft(bad, fsm, store, store, snaps, transport);
     await expect(start).rejects.toThrow('HeartbeatTimeout is too low');
+  });
+
+  it('rejects a config that inherits its fields, which the copy would lack', async () => {
+    const { config, fsm, store, snaps, transport } = new TestCluster().add();
+    const start = newRaft(Object.create(config), fsm, store, store, snaps, transport);
+    await expect(start).rejects.toMatchObject({ code: 'ERR_INVALID_CONFIG' });
   });
 
   it('ignores changes to the config object after startup', async () => {

@@ -16,7 +16,6 @@ import {
   clockOf,
   pickReloadable,
   type ReloadableConfig,
-  validateConfig,
 } from './config.ts';
 import type { ConfigurationInput } from './configuration.ts';
 import { ConfigurationChangeCommand, type ServerAddress, type ServerID } from './configuration.ts';
@@ -327,20 +326,14 @@ export class Raft implements RaftNode {
 }
 
 /**
- * Starts a node, resuming from any state in its stores. A new node stays idle until it is
- * bootstrapped or added to a cluster. Go: `NewRaft`.
+ * Starts a node for `newRaft` and the test kit, which validate the arguments and choose the logger
+ * and the meter.
  *
- * @param conf see {@link defaultConfig}; copied
- * @param fsm the state machine; it is first restored from the newest snapshot
- * @param logs the store for the log
- * @param stable the store for term and vote; may be the same object as `logs`
- * @param snaps the store for snapshots
- * @param trans the transport to the other nodes
- * @param newMetricSink connects the node to `conf.meter`
- * @returns the node; rejects with a `RaftError` if the config or the stores are unusable
+ * @param config must be valid. The node modifies it in `reloadConfig()`, so pass a copy
+ * @param newMetricSink connects the node to `config.meter`
  */
-export async function newRaft(
-  conf: Config,
+export async function startNode(
+  config: Config,
   userFSM: FSM | DurableFSM,
   logs: LogStore,
   stable: StableStore,
@@ -348,10 +341,9 @@ export async function newRaft(
   trans: Transport,
   newMetricSink?: NodeDependencies['newMetricSink'],
 ): Promise<Raft> {
-  validateConfig(conf);
-  checkFakeTimers(conf);
+  checkFakeTimers(config);
   const fsm = runnableFSM(userFSM);
-  setSliceClock(fsm, clockOf(conf));
-  const dependencies = { config: { ...conf }, fsm, logs, stable, snaps, trans, newMetricSink };
+  setSliceClock(fsm, clockOf(config));
+  const dependencies = { config, fsm, logs, stable, snaps, trans, newMetricSink };
   return Raft.start({ ...dependencies, limits: NODE_LIMITS });
 }

@@ -1,11 +1,11 @@
-import { newDefaultLogger } from '../internal/log/default-logger.ts';
+import { ComponentLogger } from '../internal/log/component-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { setSliceClock } from '../internal/time/time-slicer.ts';
 import { assertBoolean, objectOf, optional } from '../internal/validators.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
 import { hasExistingState } from './bootstrap.ts';
-import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
+import { type Config, clockOf, outputLoggerOf, validateConfig } from './config.ts';
 import type { ConfigurationInput } from './configuration.ts';
 import { checkConfiguration } from './configuration.ts';
 import type { ClusterID } from './core/state-parts.ts';
@@ -189,8 +189,7 @@ export async function recoverCluster(
       'refused to recover cluster with no initial state, this is probably an operator error';
     throw new RaftError('ERR_RECOVER', text);
   }
-  const output = conf.logger ?? newDefaultLogger('raft', conf.logOutput, conf.logLevel);
-  const logger = loggerOf({ ...conf, logger: output });
+  const logger = new ComponentLogger('raft', outputLoggerOf(conf));
   const runnable = runnableFSM(fsm);
   setSliceClock(runnable, clockOf(conf));
   const durable = DurableState.of(runnable, clockOf(conf), logger);

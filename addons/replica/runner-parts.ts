@@ -1,6 +1,7 @@
 import type {
   Config,
   LogStore,
+  newRaft,
   ServerAddress,
   ServerAddressProvider,
   ServerID,
@@ -9,7 +10,6 @@ import type {
   Transport,
 } from '../../index.ts';
 import type { Logger } from '../../internal/log/logger.ts';
-import type { newRaft } from '../../raft/internal.ts';
 import type { StreamLayer } from '../../transport/index.ts';
 import type { Backup } from '../admin/archive/archive.ts';
 import type { AnyMachine } from './commands/state-machine.ts';

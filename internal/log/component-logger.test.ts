@@ -2,9 +2,9 @@ import { pino } from 'pino';
 import { expect, it, vi } from 'vitest';
 import {
   ComponentLogger,
+  newNodeLogger,
   RateLimitedLogger,
   rateLimitLogs,
-  rateLimitWarnings,
 } from './component-logger.ts';
 import { newDefaultLogger, newLineLogger } from './default-logger.ts';
 import { standardError } from './log-output.ts';
@@ -92,11 +92,11 @@ it('truncates strings and strips control characters, except in stack traces', ()
   expect(kept).toEqual([[{ from: short, error: short, stack: text, err: error }, short]]);
 });
 
-it('passes the original error through the two loggers that wrap a node', () => {
+it('passes the original error through a node logger that wraps another', () => {
   const { logger, kept } = recordingLogger();
   const error = new Error(`\x1b${'a'.repeat(5000)}`);
-  const inner = rateLimitWarnings(new ComponentLogger('raft', logger), { monotonicMs: () => 0 });
-  new ComponentLogger('raft', inner).error({ error }, 'failed');
+  const inner = new ComponentLogger('replica', logger);
+  newNodeLogger(inner, { monotonicMs: () => 0 }).error({ error }, 'failed');
   expect(kept[0]?.[0]['err']).toBe(error);
 });
 

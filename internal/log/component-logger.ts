@@ -75,6 +75,19 @@ function toPortableFields(fields: LogFields, logger: Logger): LogFields {
   return Object.fromEntries(converted);
 }
 
+/** Returns a logger that passes the lines of every level to `write`. */
+function loggerFrom(
+  write: (level: keyof Logger, fields: LogFields, message: string) => void,
+): Logger {
+  return {
+    trace: (fields, message) => write('trace', fields, message),
+    debug: (fields, message) => write('debug', fields, message),
+    info: (fields, message) => write('info', fields, message),
+    warn: (fields, message) => write('warn', fields, message),
+    error: (fields, message) => write('error', fields, message),
+  };
+}
+
 /**
  * A component's logger. Writes to the user's logger, or by default to standard error in hclog
  * format. If the user's logger throws, the line goes to standard error. Long strings are truncated.
@@ -88,6 +101,8 @@ export class ComponentLogger implements Logger, WithLogger {
   readonly #fallback: Logger;
   readonly #hasOwnLogger: boolean;
   #logger: Logger;
+  /** Receives each sanitized line, and passes it through the filters to `#logger`. */
+  #filtered = loggerFrom((level, fields, message) => this.#deliver(level, fields, message));
 
   /**
    * @param name the prefix for lines written to standard error
@@ -103,9 +118,9 @@ export class ComponentLogger implements Logger, WithLogger {
     if (!this.#hasOwnLogger) this.#logger = logger;
   }
 
-  /** Wraps the underlying logger with `filter`. */
+  /** Adds a filter, which sees each line before the filters that were added earlier. */
   filter(filter: (logger: Logger) => Logger): void {
-    this.#logger = filter(this.#logger);
+    this.#filtered = filter(this.#filtered);
   }
 
   #at(level: keyof Logger) {
@@ -116,15 +131,25 @@ export class ComponentLogger implements Logger, WithLogger {
     const entries = Object.entries(given).map(([key, value]) => [key, sanitizeField(key, value)]);
     const fields: LogFields = Object.fromEntries(entries);
     const message = sanitizeString(text);
-    const failed = (thrown: unknown): void => {
-      this.#fallback[level]({ ...fields, 'logger-error': String(thrown) }, message);
-    };
+    try {
+      this.#filtered[level](fields, message);
+    } catch (thrown) {
+      this.#writeFallback(level, fields, message, thrown);
+    }
+  }
+
+  #deliver(level: keyof Logger, fields: LogFields, message: string): void {
+    const failed = (thrown: unknown): void => this.#writeFallback(level, fields, message, thrown);
     try {
       const shown = writesAsHclog in this.#logger ? fields : toPortableFields(fields, this.#logger);
       catchRejection(this.#logger[level](shown, message), failed);
     } catch (thrown) {
       failed(thrown);
     }
+  }
+
+  #writeFallback(level: keyof Logger, fields: LogFields, message: string, thrown: unknown): void {
+    this.#fallback[level]({ ...fields, 'logger-error': String(thrown) }, message);
   }
 }
 
@@ -223,18 +248,17 @@ export function rateLimitLogs(
 }
 
 /**
- * Rate-limits only warnings and errors, which incoming requests can trigger on a Raft node.
- *
- * @param logger must do its own field conversion
+ * Returns the logger of a Raft node, which writes to `output`. Warnings and errors are
+ * rate-limited, because incoming requests can trigger them.
  */
-export function rateLimitWarnings(logger: Logger, clock: Pick<Clock, 'monotonicMs'>): Logger {
-  const { warn, error } = rateLimitLogs(logger, clock);
-  const lines: Logger = {
-    trace: (fields, message) => logger.trace(fields, message),
-    debug: (fields, message) => logger.debug(fields, message),
-    info: (fields, message) => logger.info(fields, message),
-    warn,
-    error,
-  };
-  return Object.assign(lines, { [writesAsHclog]: true });
+export function newNodeLogger(output: Logger, clock: Pick<Clock, 'monotonicMs'>): Logger {
+  const logger = new ComponentLogger('raft', output);
+  logger.filter((next) => {
+    const limited = rateLimitLogs(next, clock);
+    return loggerFrom((level, fields, message) => {
+      const isLimited = level === 'warn' || level === 'error';
+      (isLimited ? limited : next)[level](fields, message);
+    });
+  });
+  return logger;
 }

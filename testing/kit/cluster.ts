@@ -7,13 +7,13 @@ import type { Clock } from '../../internal/time/clock.ts';
 import { resolvesWithin, sleep } from '../../internal/time/wait.ts';
 import { assertIndex, assertString, listOf, oneOf } from '../../internal/validators.ts';
 import { newMeterSink } from '../../observer/meter-sink.ts';
-import { type Config, clockOf } from '../../raft/config.ts';
+import { type Config, clockOf, copyConfig } from '../../raft/config.ts';
 import type { Configuration, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { FilterFn, Observation, ObservationSink } from '../../raft/node.ts';
 import type { DurableFSM } from '../../raft/ports/durable-fsm.ts';
 import { checkSnapshot, type FSM } from '../../raft/ports/fsm.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
-import { newRaft, type Raft } from '../../raft/raft.ts';
+import { type Raft, startNode } from '../../raft/raft.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import type { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 import type { InmemStore } from '../../store/inmem-store.ts';
@@ -465,7 +465,7 @@ export class Cluster {
 
   async #start(parts: ClusterParts): Promise<StartedNode> {
     const { conf, fsm, logs, store, snap, trans } = parts;
-    const raft = await newRaft(conf, fsm, logs, store, snap, trans, newMeterSink);
+    const raft = await startNode(copyConfig(conf), fsm, logs, store, snap, trans, newMeterSink);
     raft.registerObserver(this.observer);
     return { ...parts, raft };
   }

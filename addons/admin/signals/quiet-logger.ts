@@ -1,5 +1,4 @@
 import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
-import { writesAsHclog } from '../../../internal/log/hclog.ts';
 import type { LogFields, Logger } from '../../../internal/log/logger.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { COMPETING_PRE_VOTE, STALE_PRE_VOTE } from '../../../raft/internal.ts';
@@ -60,8 +59,6 @@ const ELECTION = new Set([
  * INFO during startup. This lets the Raft core log every event without keeping rate-limit state.
  */
 export class QuietLogger implements Logger {
-  /** The wrapped logger converts the fields. */
-  readonly [writesAsHclog] = true;
   readonly trace = this.#methodFor('trace');
   readonly debug = this.#methodFor('debug');
   readonly info = this.#methodFor('info');

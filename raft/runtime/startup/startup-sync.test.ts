@@ -2,13 +2,13 @@ import { expect, it } from 'vitest';
 import { standaloneTransport } from '../../../dev/fixtures/behaviour.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { logOf, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { newRaft } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { seededRandom } from '../../../internal/random.ts';
 import { SimDisk } from '../../../testing/sim/disk/disk.ts';
 import { AtomicDiskStore } from '../../../testing/sim/disk/disk-log-store.ts';
 import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';
-import { newRaft } from '../../raft.ts';
 
 const SYNC_MS = 10;
 const silent = { writeIssued() {}, snapshotAppeared() {}, writeSynced() {}, writeFailed() {} };

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { newRaft } from '../../../index.ts';
 import type { LogFields } from '../../../internal/log/logger.ts';
 import { seededRandom } from '../../../internal/random.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
@@ -13,7 +14,6 @@ import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import { bootstrapCluster } from '../../bootstrap.ts';
 import type { Config } from '../../config.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
-import { newRaft } from '../../raft.ts';
 import { RaftState } from '../../state.ts';
 
 /** A network in which tests can route any address to any server. */

@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { newRaft } from '../../../index.ts';
 import { seededRandom } from '../../../internal/random.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { newObserver } from '../../../observer/index.ts';
@@ -19,7 +20,6 @@ import type { Future, IndexFuture } from '../../future.ts';
 import type { RaftNode } from '../../node.ts';
 import { checkResponses } from '../../ports/fsm.ts';
 import { LogType } from '../../ports/log.ts';
-import { newRaft } from '../../raft.ts';
 
 async function realLeader(): Promise<RaftNode> {
   const conf = { ...inmemConfig(), clock: newVirtualClock(), random: seededRandom(1) };

@@ -7,6 +7,7 @@ import {
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM, logOf, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { newRaft } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { newLogCache } from '../../../store/log-cache.ts';
 import { bootstrapCluster } from '../../bootstrap.ts';
@@ -19,7 +20,6 @@ import {
   ErrRaftShutdown,
 } from '../../errors.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';
-import { newRaft } from '../../raft.ts';
 import { RaftState } from '../../state.ts';
 
 describe('an accepted command', () => {
