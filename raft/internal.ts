@@ -35,11 +35,9 @@ export {
 export { failureOf } from './failure.ts';
 export { rejectedFuture, SettableFuture } from './future.ts';
 export {
-  EMPTY_STATUS,
   REJECTION_WINDOW_MS,
   RESTART_WINDOW_MS,
   type RejectedPeer,
-  WAITING,
 } from './node-status.ts';
 export { DURABLE_METHODS, isDurableStorage } from './ports/durable-fsm.ts';
 export { checkResponses, SHARES_ENTRIES } from './ports/fsm.ts';

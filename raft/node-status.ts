@@ -37,23 +37,26 @@ export interface SnapshotFailure extends Omit<NodeFailure, 'timeMs'> {
 /**
  * A server's view of its own state, as reported by `raft.status()` and `quorate status`. No Go
  * equivalent.
+ *
+ * The fields marked "Replica only" describe a server that was started by `startReplica`. In the
+ * result of `raft.status()`, they are always false, empty or `null`.
  */
 export interface NodeStatus {
   /** The server's ID. */
   readonly id: ServerID;
   /** The address at which peers reach the server. */
   readonly address: ServerAddress;
-  /** True if the server was started by `startReplica`. */
+  /** Replica only: true if the server was started by `startReplica`. */
   readonly isReplica: boolean;
   /** The cluster ID; empty until it is known. */
   readonly clusterID: string;
-  /** A replica's `cluster` option; otherwise empty. */
+  /** Replica only: the `cluster` option. */
   readonly clusterName: string;
-  /** True while a replica's cluster is bootstrapping and accepts no writes; see `waitingFor`. */
+  /** Replica only: true while the cluster is bootstrapping and accepts no writes. */
   readonly isBootstrapping: boolean;
   /** The Raft state, as in `stats()`; "Waiting" for a replica whose node has not started. */
   readonly role: string;
-  /** What a replica is waiting for to become ready; `null` if it is not waiting. */
+  /** Replica only: what it is waiting for to become ready; `null` if it is not waiting. */
   readonly waitingFor: string | null;
   /** The leader's server ID; empty if no leader is known. */
   readonly leader: ServerID;
@@ -143,40 +146,3 @@ export const REJECTION_WINDOW_MS = 30_000;
  * backoff of five minutes.
  */
 export const RESTART_WINDOW_MS = 15 * 60_000;
-
-/** The role of a replica whose node has not started. */
-export const WAITING = 'Waiting';
-
-/** The status of a server with no running node and no data. */
-export const EMPTY_STATUS: NodeStatus = {
-  id: '',
-  address: '',
-  isReplica: false,
-  clusterID: '',
-  clusterName: '',
-  isBootstrapping: false,
-  role: WAITING,
-  waitingFor: null,
-  leader: '',
-  leaderlessMs: null,
-  term: 0,
-  lastIndex: 0,
-  lastTerm: 0,
-  commitIndex: 0,
-  fsmIndex: 0,
-  hasData: false,
-  members: [],
-  configurationIndex: 0,
-  followers: [],
-  applyMs: 0,
-  applyLagMs: 0,
-  commitLatencyMs: null,
-  eventLoopDelayMs: 0,
-  diskFreeBytes: null,
-  certificateExpiryMs: null,
-  snapshotFailure: null,
-  snapshotWorkerFailure: null,
-  failure: null,
-  restarts: 0,
-  rejectedPeers: [],
-};

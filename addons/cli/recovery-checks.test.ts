@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
 import { printable } from '../../internal/text.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
-import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
+import type { NodeStatus } from '../../raft/node-status.ts';
+import { EMPTY_STATUS } from '../admin/empty-status.ts';
 import { findRecoveryBlocker, NoStatusError } from './recovery-checks.ts';
 
 const { servers: members } = voters('a', 'b', 'c', 'd', 'e');

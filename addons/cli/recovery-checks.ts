@@ -1,7 +1,8 @@
 import { type NodeStatus, type Server, ServerSuffrage } from '../../index.ts';
 import { QUORATE } from '../../internal/text.ts';
 import { isError } from '../../internal/type-guards.ts';
-import { type DataLoss, WAITING } from '../../raft/internal.ts';
+import type { DataLoss } from '../../raft/internal.ts';
+import { WAITING } from '../admin/empty-status.ts';
 
 /** The state in a stopped server's directory. `id` is empty if it is not recorded. */
 export type Survivor = Pick<

@@ -11,9 +11,10 @@ import {
 } from '../../index.ts';
 import { rejectNextTurn } from '../../internal/time/next-turn.ts';
 import { assertIndex } from '../../internal/validators.ts';
-import { EMPTY_STATUS, hasVote } from '../../raft/internal.ts';
+import { hasVote } from '../../raft/internal.ts';
 import type { TLSOptions } from '../../transport/index.ts';
 import type { DurableMachine } from '../../typed.ts';
+import { EMPTY_STATUS } from '../admin/empty-status.ts';
 import { readTimeout } from './arguments/call-timeout.ts';
 import { readName } from './arguments/replica-options.ts';
 import type { StateMachine } from './commands/state-machine.ts';

@@ -5,8 +5,9 @@ import type {
   DiagnosisInput,
   StatusResponse,
 } from '../../addons/admin/diagnosis/status-responses.ts';
+import { EMPTY_STATUS } from '../../addons/admin/empty-status.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
-import { EMPTY_STATUS, type FollowerStatus, type NodeStatus } from '../../raft/node-status.ts';
+import type { FollowerStatus, NodeStatus } from '../../raft/node-status.ts';
 
 export const NOW_MS = Date.UTC(2026, 11, 26, 3, 26);
 export const DAY_MS = 86_400_000;

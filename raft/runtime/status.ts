@@ -1,14 +1,14 @@
 import { formatDuration } from '../../internal/time/duration.ts';
 import { formatServers, hasVote, votersOf } from '../configuration.ts';
 import type { Progress } from '../core/state-parts.ts';
-import { EMPTY_STATUS, type FollowerStatus, type NodeStatus } from '../node-status.ts';
+import type { FollowerStatus, NodeStatus } from '../node-status.ts';
 import { ProtocolVersionMax, ProtocolVersionMin } from '../ports/messages.ts';
 import { SnapshotVersionMax, SnapshotVersionMin } from '../ports/snapshot.ts';
 import { RaftState, raftStateToString } from '../state.ts';
 import type { NodeRunner } from './node-runner.ts';
 import type { NodeContext } from './shared/context.ts';
 
-/** See `Raft.status`. */
+/** See `Raft.status`. The replica-only fields are constants here; a replica overrides them. */
 export function statusOf(runner: NodeRunner): NodeStatus {
   const { node, published, fsm, clock, peerFailures, dependencies, failure } = runner;
   const { delays } = runner.telemetry;
@@ -22,11 +22,14 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     failure: peerFailures.reasonFor(peer),
   });
   return {
-    ...EMPTY_STATUS,
     id: node.self.id,
     address: node.self.address,
+    isReplica: false,
     clusterID: node.clusterID,
+    clusterName: '',
+    isBootstrapping: false,
     role: raftStateToString(published.role),
+    waitingFor: null,
     leader: published.leaderID,
     leaderlessMs: published.leaderAddress === '' ? nowMs - runner.leaderLostMs : null,
     term: published.term,

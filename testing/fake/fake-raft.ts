@@ -1,3 +1,4 @@
+import { EMPTY_STATUS } from '../../addons/admin/empty-status.ts';
 import { abortedBy } from '../../internal/abort.ts';
 import { copyBytes } from '../../internal/bytes.ts';
 import type { Channel } from '../../internal/channel.ts';
@@ -70,7 +71,7 @@ import type {
   RaftNode,
   ShutdownOptions,
 } from '../../raft/node.ts';
-import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
+import type { NodeStatus } from '../../raft/node-status.ts';
 import { isDurableStorage } from '../../raft/ports/durable-fsm.ts';
 import {
   checkResponses,

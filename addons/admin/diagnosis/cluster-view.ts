@@ -5,8 +5,8 @@ import {
   type ServerID,
   ServerSuffrage,
 } from '../../../index.ts';
-import { WAITING } from '../../../raft/internal.ts';
 import { isDisklessWorker } from '../diskless-workers.ts';
+import { WAITING } from '../empty-status.ts';
 import {
   type ClusterIdentity,
   isForeign,

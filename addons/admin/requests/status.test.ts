@@ -5,7 +5,7 @@ import { systemClock } from '../../../internal/time/clock.ts';
 import { reportApplyFailure } from '../../../raft/apply-failure.ts';
 import { wrapError } from '../../../raft/errors.ts';
 import { failureOf } from '../../../raft/failure.ts';
-import { EMPTY_STATUS } from '../../../raft/node-status.ts';
+import { EMPTY_STATUS } from '../empty-status.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 import { STATUS, statusHandlers } from './status.ts';
 

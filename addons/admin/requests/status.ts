@@ -14,7 +14,8 @@ import {
   oneOf,
   orNull,
 } from '../../../internal/validators.ts';
-import { EMPTY_STATUS, type RejectedPeer } from '../../../raft/internal.ts';
+import type { RejectedPeer } from '../../../raft/internal.ts';
+import { EMPTY_STATUS } from '../empty-status.ts';
 import { readNothing, readPrintable } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, createHandler, type Handler } from './request.ts';
 

@@ -1,9 +1,9 @@
 import type { NodeStatus, ServerID } from '../../../index.ts';
 import { hasMethod } from '../../../internal/type-guards.ts';
 import type { Meter, MetricLabels } from '../../../observer/index.ts';
-import { WAITING } from '../../../raft/internal.ts';
 import type { Progress } from '../diagnosis/health-check.ts';
 import { toleranceOf } from '../diagnosis/summary.ts';
+import { WAITING } from '../empty-status.ts';
 import { votersOf } from './change-logger.ts';
 
 /** The inputs for one server's gauges. */

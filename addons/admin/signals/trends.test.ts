@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { EMPTY_STATUS, type NodeStatus } from '../../../raft/node-status.ts';
+import type { NodeStatus } from '../../../raft/node-status.ts';
+import { EMPTY_STATUS } from '../empty-status.ts';
 import { Trends } from './trends.ts';
 
 /** Samples the status once per second and returns the resulting progress. */

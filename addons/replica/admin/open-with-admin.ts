@@ -1,4 +1,4 @@
-import { EMPTY_STATUS } from '../../../raft/internal.ts';
+import { EMPTY_STATUS } from '../../admin/empty-status.ts';
 import { warnIfExposed } from '../../admin/exposed-port.ts';
 import { AdminServer } from '../../admin/requests/admin-server.ts';
 import type { AdminTarget } from '../../admin/requests/request.ts';

@@ -1,8 +1,8 @@
 import { type NodeStatus, type Server, ServerSuffrage } from '../../../index.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
-import { EMPTY_STATUS } from '../../../raft/internal.ts';
 import type { ReplicaHealthCheck } from '../../admin/diagnosis/health-check.ts';
 import { isDisklessWorker, withoutDisklessWorkers } from '../../admin/diskless-workers.ts';
+import { EMPTY_STATUS } from '../../admin/empty-status.ts';
 import { coalesceProbes } from '../../admin/requests/health-check.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
 import type { LocalNode } from '../local-node.ts';

@@ -4,6 +4,7 @@
  */
 
 import type { Backup as Archive } from '../../../../addons/admin/archive/archive.ts';
+import { EMPTY_STATUS } from '../../../../addons/admin/empty-status.ts';
 import { ResetRejectedError } from '../../../../addons/admin/reset/allow-reset.ts';
 import {
   findRecoveryBlocker,
@@ -16,7 +17,6 @@ import { resetStore } from '../../../../addons/replica/reset/reset-store.ts';
 import { utf8ToString } from '../../../../internal/bytes.ts';
 import { readStoppedLog } from '../../../../raft/access.ts';
 import { asError } from '../../../../raft/errors.ts';
-import { EMPTY_STATUS } from '../../../../raft/node-status.ts';
 import { RECOVERY, readRecord, writeRecord } from '../../../../raft/ports/stable.ts';
 import { DiskStore } from '../../../../testing/sim/disk/disk-log-store.ts';
 import { SimStreamLayer } from '../../../../testing/sim/network/sim-stream-layer.ts';

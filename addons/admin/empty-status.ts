@@ -1,0 +1,38 @@
+import type { NodeStatus } from '../../index.ts';
+
+/** The role of a replica whose node has not started. */
+export const WAITING = 'Waiting';
+
+/** The status of a server with no running node and no data. */
+export const EMPTY_STATUS: NodeStatus = {
+  id: '',
+  address: '',
+  isReplica: false,
+  clusterID: '',
+  clusterName: '',
+  isBootstrapping: false,
+  role: WAITING,
+  waitingFor: null,
+  leader: '',
+  leaderlessMs: null,
+  term: 0,
+  lastIndex: 0,
+  lastTerm: 0,
+  commitIndex: 0,
+  fsmIndex: 0,
+  hasData: false,
+  members: [],
+  configurationIndex: 0,
+  followers: [],
+  applyMs: 0,
+  applyLagMs: 0,
+  commitLatencyMs: null,
+  eventLoopDelayMs: 0,
+  diskFreeBytes: null,
+  certificateExpiryMs: null,
+  snapshotFailure: null,
+  snapshotWorkerFailure: null,
+  failure: null,
+  restarts: 0,
+  rejectedPeers: [],
+};
