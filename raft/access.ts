@@ -16,6 +16,7 @@ import { type DataLoss, findUsableLog } from './runtime/log/usable-log.ts';
 import type { NodeRunner } from './runtime/node-runner.ts';
 import { type NodeDependencies, selfOf } from './runtime/shared/node-dependencies.ts';
 import { readConfigurations } from './runtime/startup/startup.ts';
+import { NO_TIMEOUT } from './timeout.ts';
 
 /** The internals of a running node. */
 export interface NodeAccess extends StateSource {
@@ -65,7 +66,7 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
     async barrier(extensions) {
       const future = runner.requests.propose(
         { type: LogType.LogBarrier, data: null, extensions },
-        0,
+        NO_TIMEOUT,
       );
       await future;
       return future.index();

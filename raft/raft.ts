@@ -150,7 +150,7 @@ export class Raft implements RaftNode {
   ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.AddVoter;
     const change = { command, serverID: id, serverAddress: address, prevIndex };
-    return this.#runner.requests.change(2, change, timeout);
+    return this.#runner.requests.change(change, timeout, { minProtocolVersion: 2 });
   }
 
   addNonvoter(
@@ -161,7 +161,7 @@ export class Raft implements RaftNode {
   ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.AddNonvoter;
     const change = { command, serverID: id, serverAddress: address, prevIndex };
-    return this.#runner.requests.change(3, change, timeout);
+    return this.#runner.requests.change(change, timeout, { minProtocolVersion: 3 });
   }
 
   demoteVoter(
@@ -171,7 +171,7 @@ export class Raft implements RaftNode {
   ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.DemoteVoter;
     const change = { command, serverID: id, serverAddress: '', prevIndex };
-    return this.#runner.requests.change(3, change, timeout);
+    return this.#runner.requests.change(change, timeout, { minProtocolVersion: 3 });
   }
 
   removeServer(
@@ -181,7 +181,7 @@ export class Raft implements RaftNode {
   ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.RemoveServer;
     const change = { command, serverID: id, serverAddress: '', prevIndex };
-    return this.#runner.requests.change(2, change, timeout);
+    return this.#runner.requests.change(change, timeout, { minProtocolVersion: 2 });
   }
 
   leadershipTransfer(): Future<void> {

@@ -40,6 +40,9 @@ export interface TimeoutOptions {
  */
 export type Timeout = number | AbortSignal | TimeoutOptions;
 
+/** The {@link Timeout} of a call that waits indefinitely. */
+export const NO_TIMEOUT = 0;
+
 /** A validated timeout. */
 export interface ParsedTimeout {
   /** 0 for none. */

@@ -9,6 +9,18 @@ import { isIndex } from '../raft/arguments.ts';
 import type { Log } from '../raft/ports/log.ts';
 import type { StableWrite } from '../raft/ports/stable.ts';
 
+/** The indexes that a write deletes, inclusive. */
+export interface DeletedRange {
+  readonly min: number;
+  readonly max: number;
+}
+
+/** An empty range, for a write that deletes nothing. */
+export const NO_ENTRIES: DeletedRange = { min: 1, max: 0 };
+
+/** A byte limit for `getLogRange`, which always returns the first entry. */
+export const FIRST_ENTRY_ONLY = 0;
+
 /**
  * Throws unless every entry can be stored. Checks all of them first, so that a batch with one
  * invalid entry is rejected completely.

@@ -34,6 +34,9 @@ const HAS_DATA = 2;
 const IN_UTC = 4;
 const KNOWN_FLAGS = HAS_EXTENSIONS | HAS_DATA | IN_UTC;
 
+/** The checksum seed of a record that is not in a WAL segment. */
+export const NO_SEED = 0;
+
 export const TWO_TO_32 = 4_294_967_296;
 /** Lengths are 32-bit, which matches LMDB's own limit on value size. */
 const MAX_RECORD_BYTES = TWO_TO_32 - 1;
@@ -245,7 +248,7 @@ export function keyChecksum(index: number, seed: number): number {
 /** Encodes an entry as a key and record. Throws `ERR_INVALID_ARGUMENT` for an invalid entry. */
 export function encodeLog(log: Log): KeyedRecord {
   const bytes = new Uint8Array(entryBytes(log));
-  writeEntry(log, bytes, new DataView(bytes.buffer), 0, 0);
+  writeEntry(log, bytes, new DataView(bytes.buffer), 0, NO_SEED);
   return { key: bytes.subarray(0, KEY_BYTES), record: bytes.subarray(RECORD_HEADER_BYTES) };
 }
 

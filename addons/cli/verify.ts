@@ -216,11 +216,11 @@ async function readStores(
  *   from a newer release
  */
 export async function verify(directory: string): Promise<VerifyResult> {
-  await assertNoGoStoreFiles(directory, 1);
+  await assertNoGoStoreFiles(directory);
   const places = await findDataPaths(directory);
   const { stores, unreadable } = places;
   // The Go files may also be in a sibling directory.
-  if (places.snapshots !== null) await assertNoGoStoreFiles(dirname(places.snapshots), 1);
+  if (places.snapshots !== null) await assertNoGoStoreFiles(dirname(places.snapshots));
   if ((stores.length === 0 || places.snapshots === null) && unreadable.length > 0)
     throw unreadable[0];
   const findings: Finding[] = [];

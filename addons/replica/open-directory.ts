@@ -20,7 +20,7 @@ export async function openDirectory(
   logger: Logger | null = null,
 ): Promise<Required<ReplicaStore>> {
   // Check before creating the store, so that nothing is written to a Go server's directory.
-  await assertNoGoStoreFiles(data, 1);
+  await assertNoGoStoreFiles(data);
   const store = await newWALStore({ path: storePath(data) });
   try {
     const snapshots = await newFileSnapshotStore(data, RETAINED_SNAPSHOTS, logger);

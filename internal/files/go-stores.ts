@@ -50,18 +50,20 @@ export async function findGoFiles(directory: string, depth: number): Promise<str
   return found.sort();
 }
 
+/** How many levels of subdirectories are searched. */
+const SEARCH_DEPTH = 1;
+
 /**
  * Throws `ERR_STORE_FORMAT` if `path` is a BoltDB file, or if BoltDB or raft-wal files are next to
- * it or up to `depth` levels inside it. A node that ignored them would start without its log and
- * vote.
+ * it, in it or in a subdirectory. A node that ignored them would start without its log and vote.
  */
-export async function assertNoGoStoreFiles(path: string, depth: number): Promise<void> {
+export async function assertNoGoStoreFiles(path: string): Promise<void> {
   const parent = dirname(resolve(path));
   const isShared = (((await stat(parent).catch(() => null))?.mode ?? 0) & STICKY) !== 0;
   const [file] = (await isBoltFile(path))
     ? [path]
     : [
-        ...(await findGoFiles(path, depth)),
+        ...(await findGoFiles(path, SEARCH_DEPTH)),
         // Where Consul and Nomad keep raft-wal.
         ...(await findGoFiles(join(path, 'raft', 'wal'), 0)),
         ...(isShared ? [] : await findGoFiles(parent, 0)),

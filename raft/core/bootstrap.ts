@@ -38,8 +38,8 @@ export const onBootstrap: Handler<'bootstrap'> = (node, { configuration, request
   // version 1 servers may read this log.
   const proposal = configurationProposal(configuration, node.self, node.config.protocolVersion < 3);
   const entry: Log = { index: 1, term: 1, ...proposal, appendedAt: now.wall };
-  node.currentTerm = 1;
-  out.persistHardState(1, null);
+  node.currentTerm = entry.term;
+  out.persistHardState(entry.term, null);
   trackEntries(node, [entry]);
   out.append([entry]);
   out.push({ kind: 'settle', requestID, value: undefined });

@@ -114,6 +114,9 @@ export function stableRecord<T>(
   return { name, key: encoder.encode(name), read, initial };
 }
 
+/** The newest record format that this release can read. */
+const RECORD_VERSION = 1;
+
 /**
  * Parses a record. Throws `ERR_STATE_CORRUPT` if it is malformed, and `ERR_STORE_VERSION` if its
  * `version` is above 1. Version 1 records have no `version` field.
@@ -123,11 +126,11 @@ export function parseRecord<T>({ name, read }: StableRecord<T>, bytes: Uint8Arra
   try {
     const value: unknown = JSON.parse(utf8ToString(bytes));
     ({ version } = Object(value));
-    if (typeof version !== 'number' || version <= 1) return read(name, value);
+    if (typeof version !== 'number' || version <= RECORD_VERSION) return read(name, value);
   } catch (error) {
     throw wrapError('ERR_STATE_CORRUPT', `failed to read ${name} from the stable store`, error);
   }
-  throw unknownVersion('ERR_STORE_VERSION', `${name} in the stable store`, 1, version);
+  throw unknownVersion('ERR_STORE_VERSION', `${name} in the stable store`, RECORD_VERSION, version);
 }
 
 /** Reads a record; see {@link parseRecord}. */

@@ -401,7 +401,7 @@ export class NodeRunner implements NodeContext {
     const failureWrite = hasFailed ? logs.diskReport?.recordFailure(this.#failure) : undefined;
     this.#writer.close(reason);
     this.#timers.close();
-    if (this.#fatal !== null) this.inFlight.failAfter(0, this.#fatal);
+    if (this.#fatal !== null) this.inFlight.failAll(this.#fatal);
     this.restores.stop(reason);
     this.#runGuarded(() => this.#stepShutdown());
     this.#leadershipNotifier.close();
@@ -420,7 +420,7 @@ export class NodeRunner implements NodeContext {
       ['a snapshot', this.snapshots.stop()],
     ]);
     this.#runGuarded(() => this.pendingReplies.failAll(reason));
-    this.inFlight.failAfter(0, reason);
+    this.inFlight.failAll(reason);
     if (failureWrite !== undefined) tasks.set('the failure record write', failureWrite);
     // Give the transport a microtask to send the responses above, which tell the leader the cause.
     if (hasFailed) await null;

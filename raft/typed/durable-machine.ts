@@ -5,7 +5,7 @@ import type { Log, MaybePromise } from '../ports/log.ts';
 import type { Codec } from './item-frames.ts';
 import type { SnapshotItems } from './snapshot-items.ts';
 import type { StateItem } from './state-item.ts';
-import { type TypedLog, TypedValues } from './typed-values.ts';
+import { INITIAL_VERSION, type TypedLog, TypedValues } from './typed-values.ts';
 
 /**
  * A typed state machine that keeps its state in an on-disk database. Pass it to `startReplica` or
@@ -73,7 +73,9 @@ export class TypedDurableFSM<Command, Response, Item = unknown> implements Durab
 
   /** Decodes and applies commands. A malformed one stops the node with `ERR_MALFORMED_COMMAND`. */
   applyBatch(logs: readonly Log[], position: Position): Promise<readonly Response[]> {
-    return this.#values.applyAll(logs, (all) => this.#machine.applyBatch(all, position, 1));
+    return this.#values.applyAll(logs, (all) =>
+      this.#machine.applyBatch(all, position, INITIAL_VERSION),
+    );
   }
 
   /** Returns the state machine's stored position. */
@@ -88,12 +90,16 @@ export class TypedDurableFSM<Command, Response, Item = unknown> implements Durab
 
   /** Takes a snapshot of the state machine. */
   snapshot(): Promise<FSMSnapshot> {
-    return this.#values.capture(() => this.#machine.snapshot(1), true);
+    return this.#values.capture(() => this.#machine.snapshot(INITIAL_VERSION), true);
   }
 
   /** Passes the items of a snapshot to the state machine. See `TypedFSM.restore`. */
   stage(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#values.read(reader, (items) => this.#machine.stage(items, 1), 'stage');
+    return this.#values.read(
+      reader,
+      (items) => this.#machine.stage(items, INITIAL_VERSION),
+      'stage',
+    );
   }
 
   /** Replaces the live database with the staged one. */

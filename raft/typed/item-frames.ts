@@ -8,6 +8,9 @@ import { asError, wrapError } from '../errors.ts';
 import type { SnapshotSink } from '../ports/snapshot.ts';
 import { ITEM_PREVIEW_LENGTH, isPair } from './state-item.ts';
 
+/** The length field that marks the end of the items. */
+const END_MARKER = 0;
+
 /** Serializes commands and snapshot items. Values must round-trip identically on every node. */
 export interface Codec {
   /** Encodes a value to at least one byte; throws if the value is unsupported. */
@@ -90,7 +93,7 @@ export class FrameWriter {
 
   /** Appends the end marker. */
   end(): void {
-    this.#writeHeader(0);
+    this.#writeHeader(END_MARKER);
   }
 
   /** Drains the buffer. The result is valid until the next item is added. */
@@ -243,7 +246,7 @@ export class FrameReader {
     for (let count = 0; ; count += 1) {
       if (this.#hasFewerBytesThan(HEADER_BYTES)) yield new NeedBytes(HEADER_BYTES);
       const length = this.#takeLength(count);
-      if (length === 0) return;
+      if (length === END_MARKER) return;
       if (this.#hasFewerBytesThan(length)) yield new NeedBytes(length);
       if (this.#hasFewerBytesThan(length)) throw malformed(`item ${count} is truncated`);
       this.#offset += length;

@@ -13,6 +13,9 @@ import { type Codec, readItems } from './item-frames.ts';
 import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
 import { type StateItem, stateItemOf } from './state-item.ts';
 
+/** The state machine version that a Raft node passes. Only replicas activate later versions. */
+export const INITIAL_VERSION = 1;
+
 /**
  * A decoded command and its log entry. A state machine can declare it as
  * `TypedLog<Command, AppliedLog>` to use `log.data` without a null check.
@@ -90,7 +93,7 @@ export class TypedValues<Command, Item> {
     const machine = this.#machine;
     const value = requireSync('codec.decode', this.#codec.decode(data ?? new Uint8Array()));
     if (machine.parseCommand === undefined) return value as Command;
-    return checkParsed('parseCommand', value, machine.parseCommand(value, 1));
+    return checkParsed('parseCommand', value, machine.parseCommand(value, INITIAL_VERSION));
   }
 
   /** Parses a committed entry's command, or throws `ERR_MALFORMED_COMMAND`. */
@@ -147,6 +150,6 @@ export class TypedValues<Command, Item> {
     const machine = this.#machine;
     // Without `parseItem`, the items are trusted to be what `snapshot` returned.
     if (machine.parseItem === undefined) return value as Item;
-    return checkParsed('parseItem', value, machine.parseItem(value, 1));
+    return checkParsed('parseItem', value, machine.parseItem(value, INITIAL_VERSION));
   }
 }

@@ -27,7 +27,7 @@ export async function newFileSnapshotStoreWithLogger(
 ): Promise<FileSnapshotStore> {
   assertString('base', base);
   checkPlatform();
-  await assertNoGoStoreFiles(base, 1);
+  await assertNoGoStoreFiles(base);
   const init = { fileSystem: nodeFileSystem, logger: logger ?? undefined, workers };
   return FileSnapshotStore.open(base, retain, init);
 }

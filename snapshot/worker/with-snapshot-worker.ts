@@ -14,6 +14,8 @@ import { importFactory } from './fsm-module.ts';
 import { SnapshotThread } from './thread.ts';
 import { FSM_METHODS, WorkerBuilder } from './worker-builder.ts';
 
+const MIN_HEAP_MIB = 16;
+
 /** Options for the thread that {@link withSnapshotWorker} starts. */
 export interface SnapshotWorkerOptions {
   /**
@@ -70,7 +72,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
 ): Promise<T> {
   const source = { url: moduleURL(module), argumentJSON: toLosslessJSON(argument) };
   const given = assertOptions('options', options, ['maxHeapMiB']);
-  const maxHeapMiB = optional(integerInRange(16))('maxHeapMiB', given.maxHeapMiB);
+  const maxHeapMiB = optional(integerInRange(MIN_HEAP_MIB))('maxHeapMiB', given.maxHeapMiB);
   assertNotBundled();
 
   const failure = `failed to create an FSM from ${source.url}`;

@@ -15,6 +15,9 @@ import {
   checkLogs,
   checkRange,
   collectRange,
+  type DeletedRange,
+  FIRST_ENTRY_ONLY,
+  NO_ENTRIES,
 } from '../arguments.ts';
 import { decodeRecord, encodeLog, encodeUint64, encodeValue } from '../entry-codec.ts';
 import { StableKeys } from '../stable-keys.ts';
@@ -106,7 +109,7 @@ export class IndexedDBStore
 
   /** Reads the entry at `index`. Rejects with `ErrLogNotFound` if it does not exist. */
   async getLog(index: number): Promise<Log> {
-    const [log] = await this.getLogRange(index, index, 0);
+    const [log] = await this.getLogRange(index, index, FIRST_ENTRY_ONLY);
     if (log === undefined) throw ErrLogNotFound;
     return log;
   }
@@ -150,24 +153,24 @@ export class IndexedDBStore
   /** Stores entries atomically. They are copied before the call returns. */
   async storeLogs(logs: readonly Log[]): Promise<void> {
     checkLogs(logs);
-    await this.#replace(1, 0, logs);
+    await this.#replace(NO_ENTRIES, logs);
   }
 
   /** Deletes entries `min` to `max`, inclusive. The range must be a prefix or suffix of the log. */
   async deleteRange(min: number, max: number): Promise<void> {
     checkRange(min, max);
-    await this.#replace(min, max, []);
+    await this.#replace({ min, max }, []);
   }
 
   /** Atomically replaces all entries at or after `from` with `logs`. */
   async replaceTail(from: number, logs: readonly Log[]): Promise<void> {
     assertPositiveInteger('from', from);
     checkLogs(logs, from);
-    await this.#replace(from, Number.MAX_SAFE_INTEGER, logs);
+    await this.#replace({ min: from, max: Number.MAX_SAFE_INTEGER }, logs);
   }
 
   /** Deletes `min` to `max` and appends `logs`, in one transaction. */
-  async #replace(min: number, max: number, logs: readonly Log[]): Promise<void> {
+  async #replace({ min, max }: DeletedRange, logs: readonly Log[]): Promise<void> {
     const encoded = logs.map((log) => ({ index: log.index, record: encodeLog(log).record }));
     this.#staged.invalidateRange(min, max);
     const committed = encodeValue(KEY_COMMIT_INDEX, encodeUint64(this.#staged.takeFor(logs)));

@@ -188,7 +188,7 @@ export class LMDBEnvironment implements KeyDatabase {
     checkPlatform();
     let lock: DirectoryLock | null = null;
     try {
-      await assertNoGoStoreFiles(path, 1);
+      await assertNoGoStoreFiles(path);
       await checkStoreVersion(path);
       await nodeFileSystem.makeDirectory(path);
       lock = await DirectoryLock.acquire(await realpath(path));

@@ -9,6 +9,8 @@ const DATA_VERSION = 2;
 const META_BYTES = 168;
 export const HEADER_BYTES = 24;
 const NODE_HEADER_BYTES = 8;
+const MAGIC_OFFSET = 24;
+const VERSION_OFFSET = 28;
 const FREE_TREE_OFFSET = 48;
 const MAIN_TREE_OFFSET = 96;
 const LAST_PAGE_OFFSET = 144;
@@ -26,6 +28,21 @@ export const NODE_BIG = 1;
 /** The value is a tree: a named database. */
 export const NODE_TREE = 2;
 const NO_PAGE = 0xffff_ffff_ffff_ffffn;
+
+/** Field offsets in a page header. An overflow page has a page count in place of the free space. */
+const PAGE = { number: 0, transaction: 8, kind: 18, overflowPages: 20, freeStart: 20, freeEnd: 22 };
+/** Field offsets in a tree's record. */
+const TREE = {
+  flags: 4,
+  depth: 6,
+  branchPages: 8,
+  leafPages: 16,
+  overflowPages: 24,
+  entries: 32,
+  root: 40,
+};
+/** Field offsets in a node header. */
+const NODE = { flags: 4, keyBytes: 6 };
 
 const isLittleEndian = endianness() === 'LE';
 
@@ -52,13 +69,13 @@ export interface Meta {
 
 /** Reads both meta pages and returns the newer one, with the other as `older`. */
 export async function readMeta(file: FileHandle): Promise<Meta & { readonly older: Meta }> {
-  const read = async (page: number, position: number) => {
+  const read = async ({ page, position }: { page: number; position: number }) => {
     const bytes = new Uint8Array(META_BYTES);
     const { bytesRead } = await file.read(bytes, 0, META_BYTES, position);
     return parseMeta(bytes.subarray(0, bytesRead), page);
   };
-  const first = await read(0, 0);
-  const second = await read(1, first.pageBytes);
+  const first = await read({ page: 0, position: 0 });
+  const second = await read({ page: 1, position: first.pageBytes });
   // LMDB uses the higher transaction ID, and expects even IDs on the first page.
   const isFirst = Math.max(first.transaction, second.transaction) % 2 === 0;
   return isFirst ? { ...first, older: second } : { ...second, older: first };
@@ -104,15 +121,17 @@ export function uint64At(bytes: Uint8Array, offset: number): number {
 
 export function parseTree(bytes: Uint8Array, offset: number): Tree {
   const view = viewOf(bytes);
-  const root = view.getBigUint64(offset + 40, isLittleEndian);
-  const depth = Math.min(view.getUint16(offset + 6, isLittleEndian), MAX_DEPTH);
+  const root = view.getBigUint64(offset + TREE.root, isLittleEndian);
+  const depth = Math.min(view.getUint16(offset + TREE.depth, isLittleEndian), MAX_DEPTH);
   return {
     root: root === NO_PAGE || depth === 0 ? null : Number(root),
-    flags: view.getUint16(offset + 4, isLittleEndian) & 0xff,
+    flags: view.getUint16(offset + TREE.flags, isLittleEndian) & 0xff,
     depth,
-    // Branch, leaf and overflow pages.
-    pages: [8, 16, 24].reduce((sum, at) => sum + uint64At(bytes, offset + at), 0),
-    entries: uint64At(bytes, offset + 32),
+    pages: [TREE.branchPages, TREE.leafPages, TREE.overflowPages].reduce(
+      (sum, at) => sum + uint64At(bytes, offset + at),
+      0,
+    ),
+    entries: uint64At(bytes, offset + TREE.entries),
   };
 }
 
@@ -120,12 +139,13 @@ export function parseTree(bytes: Uint8Array, offset: number): Tree {
 function parseMeta(bytes: Uint8Array, page: number): Meta {
   if (bytes.length < META_BYTES) throw pageError('the file is too short for an LMDB header');
   const view = viewOf(bytes);
-  const magic = view.getUint32(24, isLittleEndian);
-  const version = view.getUint32(28, isLittleEndian);
+  const magic = view.getUint32(MAGIC_OFFSET, isLittleEndian);
+  const version = view.getUint32(VERSION_OFFSET, isLittleEndian);
   const pageBytes = view.getUint32(FREE_TREE_OFFSET, isLittleEndian);
   const isMeta =
     parsePageHeader(bytes).kind === PAGE_META && magic === MAGIC && version === DATA_VERSION;
-  const isEncrypted = (view.getUint16(FREE_TREE_OFFSET + 4, isLittleEndian) & ENCRYPTED) !== 0;
+  const isEncrypted =
+    (view.getUint16(FREE_TREE_OFFSET + TREE.flags, isLittleEndian) & ENCRYPTED) !== 0;
   if (!isMeta || isEncrypted || pageBytes < 512 || pageBytes > 65_536) {
     const found = `magic ${magic.toString(16)}, data format ${version}, page size ${pageBytes}`;
     throw pageError(`meta page ${page} is corrupt or not in LMDB format: ${found}`);
@@ -142,10 +162,10 @@ function parseMeta(bytes: Uint8Array, page: number): Meta {
 export function parsePageHeader(bytes: Uint8Array): PageHeader {
   const view = viewOf(bytes);
   return {
-    number: uint64At(bytes, 0),
-    transaction: uint64At(bytes, 8),
-    kind: view.getUint16(18, isLittleEndian) & 0x7f,
-    overflowPages: view.getUint32(20, isLittleEndian),
+    number: uint64At(bytes, PAGE.number),
+    transaction: uint64At(bytes, PAGE.transaction),
+    kind: view.getUint16(PAGE.kind, isLittleEndian) & 0x7f,
+    overflowPages: view.getUint32(PAGE.overflowPages, isLittleEndian),
   };
 }
 
@@ -157,7 +177,7 @@ export function decodeName(key: Uint8Array): string {
 /** Parses the entries of a branch or leaf page. Throws if one is out of bounds. */
 export function parseNodes(page: Uint8Array, number: number): PageNode[] {
   const view = viewOf(page);
-  const count = view.getUint16(20, isLittleEndian) >> 1;
+  const count = view.getUint16(PAGE.freeStart, isLittleEndian) >> 1;
   const nodes: PageNode[] = [];
   let lowest = page.length;
   for (let at = 0; at < count; at += 1) {
@@ -167,9 +187,9 @@ export function parseNodes(page: Uint8Array, number: number): PageNode[] {
     if (start + NODE_HEADER_BYTES > page.length) {
       throw pageError(`page ${number} is corrupt: entry ${at} of ${count} starts outside the page`);
     }
-    const flags = view.getUint16(start + 4, isLittleEndian);
+    const flags = view.getUint16(start + NODE.flags, isLittleEndian);
     const keyAt = start + NODE_HEADER_BYTES;
-    const dataAt = keyAt + view.getUint16(start + 6, isLittleEndian);
+    const dataAt = keyAt + view.getUint16(start + NODE.keyBytes, isLittleEndian);
     // A node that points to other pages contains at least eight bytes.
     const minEnd = dataAt + ((flags & NODE_BIG) !== 0 ? 8 : 0);
     if (minEnd > page.length) {
@@ -182,6 +202,6 @@ export function parseNodes(page: Uint8Array, number: number): PageNode[] {
   }
   // The header records where the free space ends, and LMDB writes the next entry just before that
   // offset. It must therefore be the start of the lowest entry.
-  if (lowest === HEADER_BYTES + view.getUint16(22, isLittleEndian)) return nodes;
+  if (lowest === HEADER_BYTES + view.getUint16(PAGE.freeEnd, isLittleEndian)) return nodes;
   throw pageError(`page ${number} is corrupt: its free space boundary does not match its entries`);
 }

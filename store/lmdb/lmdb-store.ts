@@ -7,7 +7,7 @@ import type {
   RangeReadingLogStore,
   TailReplacingLogStore,
 } from '../../raft/ports/log.ts';
-import { checkLogs, checkRange } from '../arguments.ts';
+import { checkLogs, checkRange, type DeletedRange, NO_ENTRIES } from '../arguments.ts';
 import { StableKeys } from '../stable-keys.ts';
 import { StagedCommitIndex } from '../staged-commit-index.ts';
 import { BlockLog } from './block-log.ts';
@@ -109,24 +109,27 @@ export class LMDBStore
   /** Stores entries atomically. They are copied before the call returns. */
   async storeLogs(logs: readonly Log[]): Promise<void> {
     checkLogs(logs);
-    await this.writeLogs(logs, this.#prepareReplace(1, 0, logs));
+    await this.writeLogs(logs, this.#prepareReplace(NO_ENTRIES, logs));
   }
 
   /** Atomically deletes entries `min` to `max`, inclusive. */
   async deleteRange(min: number, max: number): Promise<void> {
     checkRange(min, max);
-    await this.write(this.#prepareReplace(min, max, []));
+    await this.write(this.#prepareReplace({ min, max }, []));
   }
 
   /** Atomically replaces all entries at or after `from` with `logs`. */
   async replaceTail(from: number, logs: readonly Log[]): Promise<void> {
     assertPositiveInteger('from', from);
     checkLogs(logs, from);
-    await this.writeLogs(logs, this.#prepareReplace(from, Number.MAX_SAFE_INTEGER, logs));
+    await this.writeLogs(
+      logs,
+      this.#prepareReplace({ min: from, max: Number.MAX_SAFE_INTEGER }, logs),
+    );
   }
 
   /** Copies `logs` now, and returns the transaction that deletes `min` to `max` and stores them. */
-  #prepareReplace(min: number, max: number, logs: readonly Log[]): () => Promise<void> {
+  #prepareReplace({ min, max }: DeletedRange, logs: readonly Log[]): () => Promise<void> {
     const batch = encodeBatch(logs, this.#maxBlockBytes);
     this.#staged.invalidateRange(min, max);
     const commitIndex = this.#staged.takeFor(logs);

@@ -16,6 +16,7 @@ import {
   KEY_BYTES,
   type KeyedRecord,
   keyChecksum,
+  NO_SEED,
   type Subject,
   setInt64,
   writeBody,
@@ -62,7 +63,7 @@ function encodeBlock(first: number, logs: readonly Log[], sizeBytes: number): Ke
     view.setUint32(offset, end - offset - LENGTH_BYTES);
     offset = end;
   }
-  writeEnvelope(bytes, view, KEY_BYTES, offset, keyChecksum(last, 0), BLOCK_VERSION);
+  writeEnvelope(bytes, view, KEY_BYTES, offset, keyChecksum(last, NO_SEED), BLOCK_VERSION);
   return { key: bytes.subarray(0, KEY_BYTES), record: bytes.subarray(KEY_BYTES) };
 }
 
@@ -128,7 +129,7 @@ export class LogBlock implements IndexRange {
     this.last = last;
     // lmdb-js returns a `Buffer`, whose copies would also be `Buffer`s.
     this.#record = new Uint8Array(record.buffer, record.byteOffset, record.length);
-    if (checkEnvelope(record, keyChecksum(last, 0), what, BLOCK_VERSION) < BLOCK_VERSION) {
+    if (checkEnvelope(record, keyChecksum(last, NO_SEED), what, BLOCK_VERSION) < BLOCK_VERSION) {
       this.first = last;
       this.#starts.push(ENVELOPE_BYTES);
       return;

@@ -27,6 +27,8 @@ export const FRAME_MAGIC = 0xffff_5157;
  */
 export const FRAME_HEADER_BYTES = 28;
 const FRAME_VERSION = 1;
+const MAGIC = 0;
+const VERSION = 4;
 const CHECKSUM = 8;
 const LENGTH = 12;
 const SECTOR = 16;
@@ -75,8 +77,8 @@ export function writeFrame(
   let end = FRAME_HEADER_BYTES;
   for (const log of logs) end = writeEntry(log, into, view, end, seed);
   into.fill(0, end);
-  view.setUint32(0, FRAME_MAGIC);
-  view.setUint32(4, FRAME_VERSION);
+  view.setUint32(MAGIC, FRAME_MAGIC);
+  view.setUint32(VERSION, FRAME_VERSION);
   view.setUint32(LENGTH, end - FRAME_HEADER_BYTES);
   view.setUint32(SECTOR, offset / SECTOR_BYTES);
   setInt64(view, COMMIT, commitIndex);
@@ -106,7 +108,7 @@ export interface SegmentFrame {
 export function frameAt(bytes: Uint8Array, start: number, seed: number): SegmentFrame | null {
   if (start + SECTOR_BYTES > bytes.length) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset + start, bytes.length - start);
-  if (view.getUint32(0) !== FRAME_MAGIC || view.getUint32(SECTOR) !== start / SECTOR_BYTES) {
+  if (view.getUint32(MAGIC) !== FRAME_MAGIC || view.getUint32(SECTOR) !== start / SECTOR_BYTES) {
     return null;
   }
   const sum = crc32(bytes, start + LENGTH, start + FRAME_HEADER_BYTES, seed);

@@ -9,7 +9,7 @@ import type {
   RangeReadingLogStore,
   TailReplacingLogStore,
 } from '../../raft/ports/log.ts';
-import { checkLogs, checkRange } from '../arguments.ts';
+import { checkLogs, checkRange, FIRST_ENTRY_ONLY } from '../arguments.ts';
 import { type KeyDatabase, preparePut, readNumber, readValue, StableKeys } from '../stable-keys.ts';
 import { StagedCommitIndex } from '../staged-commit-index.ts';
 import { dataBytes } from '../store-telemetry.ts';
@@ -75,7 +75,7 @@ export class WALStore
 
   /** Reads the entry at `index`. Rejects with `ErrLogNotFound` if it does not exist. */
   async getLog(index: number): Promise<Log> {
-    const [log] = await this.getLogRange(index, index, 0);
+    const [log] = await this.getLogRange(index, index, FIRST_ENTRY_ONLY);
     if (log === undefined) throw ErrLogNotFound;
     return log;
   }

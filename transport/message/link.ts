@@ -16,6 +16,7 @@ import {
   sendMessage,
 } from './channel-like.ts';
 import {
+  BROADCAST,
   type ChannelMessage,
   decodeHello,
   decodeMessage,
@@ -26,6 +27,7 @@ import {
   type Hello,
   Kind,
   malformed,
+  NO_STREAM,
 } from './message.ts';
 import { connectionRefused, type MessageStream } from './message-stream.ts';
 import { RemoteLayer } from './remote-layer.ts';
@@ -97,7 +99,7 @@ export class Link implements MessageLink {
     this.#opened.promise.catch(() => {}); // awaiting `opened` is optional
     openChannel(channel, {
       opened: () => {
-        this.#sendHello(0);
+        this.#sendHello(BROADCAST);
         if (!isLocal(channel)) this.checkLiveness(PING_TIMEOUT_MS);
       },
       received: (data) => this.#receive(data),
@@ -106,7 +108,7 @@ export class Link implements MessageLink {
   }
 
   close(): void {
-    this.#sendControl(Kind.Bye, 0, []);
+    this.#sendControl(Kind.Bye, BROADCAST, []);
     this.#end('lose', channelClosed());
   }
 
@@ -137,7 +139,7 @@ export class Link implements MessageLink {
     try {
       const message = decodeMessage(data, this.#options.maxPayloadBytes);
       // Addressed to another peer, or to a layer that previously used this channel.
-      if (message.to !== 0 && message.to !== this.#id) return;
+      if (message.to !== BROADCAST && message.to !== this.#id) return;
       from = message.from;
       this.#hasReceived = true;
       this.#handle(message);
@@ -156,13 +158,13 @@ export class Link implements MessageLink {
     if (kind === Kind.Hello) {
       const { address } = peer ?? this.#addPeer(message);
       // A hello addressed to our ID proves that the peer has received our hello.
-      if (message.to !== 0) this.#opened.resolve(address);
+      if (message.to !== BROADCAST) this.#opened.resolve(address);
     } else if (kind === Kind.Bye) {
       if (payload.length === 0) this.#drop(from, 'lose', connectionRefused());
       else {
         const reason = `the peer aborted the channel: ${utf8ToString(payload)}`;
         this.#drop(from, 'fail', new RaftError('ERR_CONNECTION_LOST', reason));
-        if (peer !== undefined) this.#sendHello(0);
+        if (peer !== undefined) this.#sendHello(BROADCAST);
       }
     } else if (peer === undefined) throw malformed(`expected a hello message, got kind ${kind}`);
     else peer.receive(message);
@@ -228,7 +230,7 @@ export class Link implements MessageLink {
 
   /** Sends a message that belongs to no stream. */
   #sendControl(kind: number, to: number, payload: readonly Uint8Array[]): void {
-    this.#send({ kind, from: this.#id, to, sequence: 0, stream: 0 }, payload);
+    this.#send({ kind, from: this.#id, to, sequence: 0, stream: NO_STREAM }, payload);
   }
 
   #send(header: Header, payload: readonly Uint8Array[]): void {

@@ -10,14 +10,20 @@ import type { ServerAddress } from '../../raft/configuration.ts';
  */
 
 const VERSION = 1;
+/** The offset of each header field. */
+const OFFSET = { version: 0, checksum: 1, kind: 5, from: 6, to: 10, sequence: 14, stream: 18 };
 /** Offset of the first byte covered by the checksum. */
-const CHECKED_START = 5;
+const CHECKED_START = OFFSET.kind;
 /** Length of a message without payload. */
 export const HEADER_BYTES = 22;
 /** The lowest allowed message size limit. Every control message fits within it. */
 export const MIN_PAYLOAD_BYTES = 256;
 /** Maximum address length in UTF-8 bytes. */
 export const MAX_ADDRESS_BYTES = 200;
+/** The receiver ID of a message for every peer on the channel. */
+export const BROADCAST = 0;
+/** The stream ID of a message that belongs to no stream. */
+export const NO_STREAM = 0;
 
 /** Message types. */
 export const Kind = Object.freeze({
@@ -78,13 +84,13 @@ export function encodeMessage(header: Header, payload: readonly Uint8Array[]): A
     offset += part.length;
   }
   const view = new DataView(bytes.buffer);
-  view.setUint8(0, VERSION);
-  view.setUint8(5, header.kind);
-  view.setUint32(6, header.from);
-  view.setUint32(10, header.to);
-  view.setUint32(14, header.sequence);
-  view.setInt32(18, header.stream);
-  view.setUint32(1, crc32(bytes, CHECKED_START));
+  view.setUint8(OFFSET.version, VERSION);
+  view.setUint8(OFFSET.kind, header.kind);
+  view.setUint32(OFFSET.from, header.from);
+  view.setUint32(OFFSET.to, header.to);
+  view.setUint32(OFFSET.sequence, header.sequence);
+  view.setInt32(OFFSET.stream, header.stream);
+  view.setUint32(OFFSET.checksum, crc32(bytes, CHECKED_START));
   return bytes.buffer;
 }
 
@@ -99,20 +105,20 @@ export function decodeMessage(data: unknown, maxBytes: number): ChannelMessage {
     throw malformed(`expected a message of ${HEADER_BYTES} to ${maxBytes} bytes, got ${length}`);
   }
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
-  const version = view.getUint8(0);
+  const version = view.getUint8(OFFSET.version);
   if (version !== VERSION) {
     const text = `expected channel protocol version ${VERSION}, got ${version}`;
     throw malformed(`${text}: it was written by a newer release or another program`);
   }
-  if (view.getUint32(1) !== crc32(bytes, CHECKED_START)) {
+  if (view.getUint32(OFFSET.checksum) !== crc32(bytes, CHECKED_START)) {
     throw malformed('corrupt channel message: checksum mismatch');
   }
   return {
-    kind: view.getUint8(5),
-    from: view.getUint32(6),
-    to: view.getUint32(10),
-    sequence: view.getUint32(14),
-    stream: view.getInt32(18),
+    kind: view.getUint8(OFFSET.kind),
+    from: view.getUint32(OFFSET.from),
+    to: view.getUint32(OFFSET.to),
+    sequence: view.getUint32(OFFSET.sequence),
+    stream: view.getInt32(OFFSET.stream),
     payload: bytes.subarray(HEADER_BYTES),
   };
 }

@@ -8,6 +8,7 @@ import {
   type Hello,
   Kind,
   malformed,
+  NO_STREAM,
 } from './message.ts';
 import { MessageStream, WINDOW_BYTES } from './message-stream.ts';
 
@@ -68,7 +69,7 @@ export class RemoteLayer {
 
   /** Sends a ping to check that the peer is alive. */
   ping(): void {
-    this.#send(Kind.Ping, 0, []);
+    this.#send(Kind.Ping, NO_STREAM, []);
   }
 
   /**
@@ -88,7 +89,7 @@ export class RemoteLayer {
     const streamID = -remoteStreamID;
     const stream = this.#streams.get(streamID);
     if (kind === Kind.Open) this.#accept(streamID, decodeCount(payload));
-    else if (kind === Kind.Ping) this.#send(Kind.Pong, 0, []);
+    else if (kind === Kind.Ping) this.#send(Kind.Pong, NO_STREAM, []);
     else if (kind === Kind.Pong) return;
     else if (stream !== undefined) stream.receive(kind, payload);
     else if (streamID === 0 || streamID > this.#lastOpened || -streamID > this.#lastAccepted) {

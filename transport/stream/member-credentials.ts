@@ -13,6 +13,7 @@ import {
 import { MAX_HANDSHAKE_BYTES } from './handshake-gate.ts';
 
 const RECORD_HEADER_BYTES = 5;
+const RECORD_LENGTH_OFFSET = 3;
 /** Room for what a real client adds to the handshake, mainly the server name. */
 const HANDSHAKE_MARGIN_BYTES = 256;
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
@@ -78,7 +79,8 @@ function verifyInHandshake(context: tls.SecureContextOptions): TrialHandshake {
   for (const socket of [server, client]) socket.destroy();
   // Estimate the client's remaining bytes from the server's reply. Apart from its first record, the
   // ServerHello, it holds what a client would send: the chain, a signature and a Finished message.
-  const skippedBytes = reply.length === 0 ? 0 : RECORD_HEADER_BYTES + reply.readUInt16BE(3);
+  const skippedBytes =
+    reply.length === 0 ? 0 : RECORD_HEADER_BYTES + reply.readUInt16BE(RECORD_LENGTH_OFFSET);
   return { code: result, clientBytes: hello.length + reply.length - skippedBytes };
 }
 

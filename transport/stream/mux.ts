@@ -37,9 +37,9 @@ export class Mux {
   constructor(port: StreamLayer, header?: number | null) {
     checkComponents({ port });
     this.#port = port;
-    const part = (parts: number) => (port.maxConnections ?? Number.POSITIVE_INFINITY) / parts;
-    this.#maxConnections = Math.max(Math.floor(part(header === undefined ? 3 : 6)), 1);
-    this.#main = header === undefined ? null : { header, maxConnections: Math.ceil(part(1.5)) };
+    const third = (port.maxConnections ?? Number.POSITIVE_INFINITY) / 3;
+    this.#maxConnections = Math.max(Math.floor(header === undefined ? third : third / 2), 1);
+    this.#main = header === undefined ? null : { header, maxConnections: Math.ceil(2 * third) };
   }
 
   /**

@@ -140,7 +140,7 @@ function resultOf(reason: string, moves: readonly Move[]): ResetResult {
 async function findServerFiles(
   dataDirectory: string,
 ): Promise<{ files: string[]; snapshots: string | null }> {
-  await assertNoGoStoreFiles(dataDirectory, 1);
+  await assertNoGoStoreFiles(dataDirectory);
   const unreadable: unknown[] = [];
   const files = await findStores(dataDirectory, unreadable);
   const all = (await directoriesContaining(dataDirectory, SNAPSHOTS)).map((path) =>

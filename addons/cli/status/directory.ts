@@ -60,7 +60,7 @@ async function failureIn(directory: string, stores: readonly string[]): Promise<
 }
 
 async function problemOf(directory: string): Promise<Problem> {
-  await assertNoGoStoreFiles(directory, 1);
+  await assertNoGoStoreFiles(directory);
   if ((await interruptedResets(directory)).length > 0) {
     const advice = [`run it again: ${cliInvocation('reset', directory)}`];
     return { code: 'unfinished-reset', cause: 'A reset of this directory did not finish.', advice };

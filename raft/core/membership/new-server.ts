@@ -66,7 +66,8 @@ export function startCatchUp(
   const known = leadership.peers.get(id);
   const isMember = known?.server.address === address;
   const newcomer = { suffrage: ServerSuffrage.Nonvoter, id, address };
-  const peer = isMember ? known : new Progress(leadership, newcomer, 1, now.ms);
+  const nextIndex = 1;
+  const peer = isMember ? known : new Progress(leadership, newcomer, nextIndex, now.ms);
   if (!isMember) peer.joining = 'verifying';
   const isVoter = hasVote(node.configurations.latest, id);
   leadership.catchUps.set(id, {

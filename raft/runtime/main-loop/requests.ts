@@ -31,7 +31,7 @@ import type { AddVoterOptions } from '../../node.ts';
 import { LogType } from '../../ports/log.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
-import { abortOnSignal, parseTimeout, type Timeout } from '../../timeout.ts';
+import { abortOnSignal, NO_TIMEOUT, parseTimeout, type Timeout } from '../../timeout.ts';
 import { commandError } from '../../validate-command.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { EntryWaiter } from '../shared/pending-replies.ts';
@@ -89,14 +89,14 @@ export class Requests {
   }
 
   /**
-   * Requests a configuration change, which needs at least protocol version `minimumVersion`.
+   * Requests a configuration change, which needs at least `minProtocolVersion`.
    *
    * @param timeout how long to wait for the change to start; `unchecked` skips the server checks
    */
   change(
-    minimumVersion: number,
     requested: ConfigurationChange,
     timeout: Timeout | AddVoterOptions,
+    { minProtocolVersion }: { readonly minProtocolVersion: number },
   ): IndexFuture<void> {
     const change = { ...requested, unchecked: isUnchecked(timeout) };
     checkChange(change);
@@ -104,7 +104,7 @@ export class Requests {
     const { node, pendingReplies, post } = this.#context;
     const future = new EntryFuture<void>(this.#context.clock);
     this.#main.flush(); // The node may stop during this call.
-    if (node.config.protocolVersion < minimumVersion) future.rejected(ErrUnsupportedProtocol);
+    if (node.config.protocolVersion < minProtocolVersion) future.rejected(ErrUnsupportedProtocol);
     else if (!this.#rejectIfStoppedOrAborted(future, signal)) {
       let requestID: RequestID = 0;
       const request: ChangeRequest = {
@@ -141,7 +141,7 @@ export class Requests {
     const change = { command, serverID: address, serverAddress: address, prevIndex: 0 };
     if (this.#context.node.config.protocolVersion > 2)
       return rejectedFuture(ErrUnsupportedProtocol, this.#context.clock);
-    return this.change(1, change, 0);
+    return this.change(change, NO_TIMEOUT, { minProtocolVersion: 1 });
   }
 
   /**

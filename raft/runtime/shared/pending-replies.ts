@@ -166,6 +166,11 @@ export class InFlightEntries {
     return null;
   }
 
+  /** Fails every future, with an unknown outcome. */
+  failAll(error: Error): void {
+    this.failAfter(0, error);
+  }
+
   /** Fails the futures of the entries after index `after`, with an unknown outcome. */
   failAfter(after: number, error: Error): void {
     const lost: (EntryFuture | null)[] = [];
