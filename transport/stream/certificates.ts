@@ -65,7 +65,7 @@ export function hasIssuerIn(
 
 /**
  * Splits a CA bundle, and marks each intermediate CA whose issuer is not in it as a trust anchor.
- * OpenSSL otherwise insists on the root, which also admits the intermediate's siblings. Node's
+ * OpenSSL otherwise insists on the root, which also trusts the intermediate's siblings. Node's
  * `allowPartialTrustChain` is not an alternative: `tls.Server` ignores it.
  *
  * OpenSSL does not check the validity period of a marked CA, so an expired CA is not marked.

@@ -55,7 +55,7 @@ it('refuses a long chain before TLS has received it', async () => {
   ]);
 });
 
-it('admits three RSA-4096 certificates with a request of 1 MiB right behind them', async () => {
+it('accepts three RSA-4096 certificates with a request of 1 MiB right behind them', async () => {
   const chain = rsa4096Chain();
   const { layer, target } = await newLayer(chain);
   const [major = 0, minor = 0] = process.versions.openssl.split('.').map(Number);
@@ -128,7 +128,7 @@ it.runIf(hasSecondAddress)("keeps a member's handshake while another host floods
   (await layer.accept()).destroy();
 });
 
-it('admits 100 members that connect from one address at once', async () => {
+it('accepts 100 members that connect from one address at once', async () => {
   const { layer, refusals } = await newLayer();
   const dials = Array.from({ length: 100 }, () => layer.dial(layer.addr(), GENEROUS_MS));
   const accepted = [];

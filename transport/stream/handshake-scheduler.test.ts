@@ -16,7 +16,7 @@ function newHarness(maxHandshakes = 1000) {
   const scheduler = new HandshakeScheduler(maxHandshakes, clock);
   const usedMs = new Map<string, number>();
   const evicted: string[] = [];
-  const admitted: string[] = [];
+  const accepted: string[] = [];
 
   /** Adds a handshake with one step for each cost. `name` is its address, a slash and a label. */
   function add(name: string, costsMs: number[] = [], isMember = false): void {
@@ -31,7 +31,7 @@ function newHarness(maxHandshakes = 1000) {
         clock.nowMs += costMs;
         usedMs.set(source, (usedMs.get(source) ?? 0) + costMs);
         if (costsMs.length > 0) return false;
-        if (isMember) admitted.push(name);
+        if (isMember) accepted.push(name);
         else scheduler.remove(handshake);
         return isMember;
       },
@@ -53,7 +53,7 @@ function newHarness(maxHandshakes = 1000) {
       clock.advance(1);
     }
   }
-  return { clock, scheduler, usedMs, evicted, admitted, add, turn, runUntil };
+  return { clock, scheduler, usedMs, evicted, accepted, add, turn, runUntil };
 }
 
 describe('handshake pacing', () => {
@@ -92,28 +92,28 @@ describe('handshake pacing', () => {
   });
 
   it('serves a member at once while another address waits for its budget', () => {
-    const { admitted, add, turn, runUntil } = newHarness();
+    const { accepted, add, turn, runUntil } = newHarness();
     for (let i = 0; i < 100; i += 1) add('outsider', [150]);
     runUntil(3000);
     add('member', [1, 1], true);
     turn();
-    expect(admitted).toEqual(['member']);
+    expect(accepted).toEqual(['member']);
   });
 
   it('does not charge an address for handshakes that succeed', () => {
-    const { admitted, add, runUntil } = newHarness();
+    const { accepted, add, runUntil } = newHarness();
     for (let i = 0; i < 200; i += 1) add(`proxy/${i}`, [4, 1], true);
     runUntil((200 * 5 * 1000) / TOTAL_MS_PER_SECOND);
-    expect(admitted).toHaveLength(200);
+    expect(accepted).toHaveLength(200);
   });
 
   it('does not charge for a process pause during a step', () => {
-    const { clock, admitted, add, turn } = newHarness();
+    const { clock, accepted, add, turn } = newHarness();
     clock.cpuMs = () => 0;
     add('member', [10_000, 1], true);
     turn();
     turn();
-    expect(admitted).toEqual(['member']);
+    expect(accepted).toEqual(['member']);
   });
 
   it('leaves no timer behind when it aborts all handshakes', () => {
@@ -151,7 +151,7 @@ describe('handshake quotas', () => {
     expect(evicted).toEqual(['outsider/1']);
   });
 
-  it('admits a new address when every address has one handshake', () => {
+  it('accepts a new address when every address has one handshake', () => {
     const { evicted, add } = newHarness(2);
     for (const name of ['a', 'b', 'c']) add(name);
     expect(evicted).toEqual(['a']);

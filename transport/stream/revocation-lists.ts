@@ -69,7 +69,7 @@ function parseBundle(bundle: string): RevocationList[] {
 
 /**
  * Parses every CRL in the bundles, and returns the newest edition of each. Given an older edition
- * too, OpenSSL would fall back to it when the newest expires, and admit revoked certificates again.
+ * too, OpenSSL would fall back to it when the newest expires, and accept revoked certificates.
  */
 export function parseRevocationLists(bundles: readonly string[]): RevocationList[] {
   const oldestFirst = bundles

@@ -130,15 +130,15 @@ async function newTarget(options: Partial<TLSOptions>) {
   const calling = await layer.dial(layer.addr(), GENEROUS_MS);
   const called = await layer.accept();
   const receiver = new Receiver(called);
-  const admitted: (string | undefined)[] = [];
-  const admit = async (): Promise<void> => {
+  const accepted: (string | undefined)[] = [];
+  const acceptAll = async (): Promise<void> => {
     for (;;) {
       const connection = await layer.accept(true);
-      admitted.push(connection.origin?.kind);
+      accepted.push(connection.origin?.kind);
       connection.destroy();
     }
   };
-  admit().catch(() => {});
+  acceptAll().catch(() => {});
   // OpenSSL shares one error queue across connections, so interleave member writes with attacks.
   const write = () => void calling.write(Buffer.from('.'));
   const finish = async (): Promise<void> => {
@@ -148,7 +148,7 @@ async function newTarget(options: Partial<TLSOptions>) {
     (await layer.dial(layer.addr(), GENEROUS_MS)).destroy();
     for (const { fields } of log.lines) expectShort(Object(fields['error']).message);
   };
-  return { layer, admitted, write, finish };
+  return { layer, accepted, write, finish };
 }
 
 const SETTINGS: [string, Partial<TLSOptions>][] = [
@@ -162,8 +162,8 @@ const SETTINGS: [string, Partial<TLSOptions>][] = [
 ];
 
 it.each(SETTINGS)('survives fuzzed client certificates with %s', async (_, options) => {
-  const { layer, admitted, write, finish } = await newTarget(options);
-  let admissions = 0;
+  const { layer, accepted, write, finish } = await newTarget(options);
+  let acceptedCount = 0;
   for (let round = 0; round < ROUNDS; round += 1) {
     const signer = oneOf(trustedCA, readers, forger);
     const socket = tls.connect({
@@ -175,8 +175,8 @@ it.each(SETTINGS)('survives fuzzed client certificates with %s', async (_, optio
     });
     await waitForClose(socket);
     socket.destroy();
-    for (const kind of admitted.splice(0)) {
-      admissions += 1;
+    for (const kind of accepted.splice(0)) {
+      acceptedCount += 1;
       if (kind === 'member') expect(signer).toBe(trustedCA);
       else expect(signer).not.toBe(forger);
     }
@@ -184,7 +184,7 @@ it.each(SETTINGS)('survives fuzzed client certificates with %s', async (_, optio
   }
   await finish();
   // Some fuzzed certificates must be valid, or the name checks would never run.
-  if (options.allowedNames === undefined) expect(admissions).toBeGreaterThan(0);
+  if (options.allowedNames === undefined) expect(acceptedCount).toBeGreaterThan(0);
 });
 
 it.each(SETTINGS)('survives fuzzed server certificates with %s', async (_, options) => {

@@ -29,14 +29,14 @@ async function open(options: TLSOptions, role: TLSRole = 'member'): Promise<TLSS
 }
 
 /** True if a server with these options accepts the client's certificate. */
-async function admits(options: TLSOptions, client: TLSOptions): Promise<boolean> {
-  return isAdmittedBy(await open(options), client);
+async function accepts(options: TLSOptions, client: TLSOptions): Promise<boolean> {
+  return isAcceptedBy(await open(options), client);
 }
 
-async function isAdmittedBy(layer: TLSStreamLayer, { cert, key }: TLSOptions): Promise<boolean> {
+async function isAcceptedBy(layer: TLSStreamLayer, { cert, key }: TLSOptions): Promise<boolean> {
   const { host, port } = splitHostPort(layer.addr());
   const socket = tls.connect({ host, port, cert, key, rejectUnauthorized: false });
-  const isAdmitted = await new Promise<boolean>((resolve) => {
+  const isAccepted = await new Promise<boolean>((resolve) => {
     socket.on('error', () => {}).resume();
     socket.on('close', () => resolve(false));
     layer.accept().then(
@@ -45,7 +45,7 @@ async function isAdmittedBy(layer: TLSStreamLayer, { cert, key }: TLSOptions): P
     );
   });
   socket.destroy();
-  return isAdmitted;
+  return isAccepted;
 }
 
 const daysLeft = (layer: TLSStreamLayer) =>
@@ -105,7 +105,7 @@ describe('loading TLS options', async () => {
 
   it('accepts a large certificate that fits in a handshake', async () => {
     const large = await ca.member({ names: manyNames(110) });
-    expect(await admits(large, large)).toBe(true);
+    expect(await accepts(large, large)).toBe(true);
   });
 
   it('lets a client use a client-only certificate from another CA', async () => {
@@ -152,8 +152,8 @@ describe('CRLs', () => {
     ['before an older edition', crl + firstCRL],
     ["after another CA's", otherCRL + crl],
   ])('applies a CRL that is concatenated %s', async (_where, bundle) => {
-    expect(await admits({ ...member, crl: bundle }, revoked)).toBe(false);
-    expect(await admits({ ...member, crl: bundle }, member)).toBe(true);
+    expect(await accepts({ ...member, crl: bundle }, revoked)).toBe(false);
+    expect(await accepts({ ...member, crl: bundle }, member)).toBe(true);
   });
 
   it('reports a CRL that expires before the certificate, but not a superseded one', async () => {
@@ -177,19 +177,19 @@ describe('an intermediate CA', async () => {
   };
   const [insider, outsider] = [await issue(ours), await issue(sibling)];
 
-  it('is a trust anchor that does not admit its siblings', async () => {
-    expect(await admits(insider, insider)).toBe(true);
-    expect(await admits(insider, outsider)).toBe(false);
-    expect(await admits(insider, { ...outsider, cert: `${outsider.cert}\n${root.pem}` })).toBe(
+  it('is a trust anchor that does not accept its siblings', async () => {
+    expect(await accepts(insider, insider)).toBe(true);
+    expect(await accepts(insider, outsider)).toBe(false);
+    expect(await accepts(insider, { ...outsider, cert: `${outsider.cert}\n${root.pem}` })).toBe(
       false,
     );
   });
 
-  it('needs its root for revocation checks, and still does not admit its siblings', async () => {
+  it('needs its root for revocation checks, and still does not accept its siblings', async () => {
     await expect(open({ ...insider, crl: crls })).rejects.toThrow('add the root CA to ca');
     const options = { ...insider, ca: [ours.pem, root.pem], crl: crls };
-    expect(await admits(options, insider)).toBe(true);
-    expect(await admits(options, outsider)).toBe(false);
+    expect(await accepts(options, insider)).toBe(true);
+    expect(await accepts(options, outsider)).toBe(false);
   });
 
   it('is rejected once it has expired', async () => {
@@ -197,9 +197,9 @@ describe('an intermediate CA', async () => {
     await expect(open(stale)).rejects.toThrow('has not expired');
   });
 
-  it('admits no one if it had expired at startup', async () => {
+  it('accepts no one if it had expired at startup', async () => {
     const stale = await issue(await root.intermediate('stale', -1));
-    expect(await admits({ ...insider, ca: [ours.pem, String(stale.ca)] }, stale)).toBe(false);
+    expect(await accepts({ ...insider, ca: [ours.pem, String(stale.ca)] }, stale)).toBe(false);
   });
 
   it.each(['incoming', 'outgoing'])('fails %s connections once it expires', async (direction) => {
@@ -207,7 +207,7 @@ describe('an intermediate CA', async () => {
     const layer = await open({ ...insider, ca: [ours.pem, String(brief.ca)] });
     const peer = await open({ ...brief, ca: root.pem });
     const connect = async () => {
-      if (direction === 'incoming') return isAdmittedBy(layer, brief);
+      if (direction === 'incoming') return isAcceptedBy(layer, brief);
       const connection = await layer.dial(peer.addr(), 0).catch(() => null);
       connection?.destroy();
       return connection !== null;

@@ -81,7 +81,7 @@ async function restart(leader: string): Promise<void> {
   await transport.close();
   transport = await listen(address);
   raft = await newRaft(config(), fsm, store, store, snapshots, transport);
-  // The leader dials its followers, so catching up does not show that the flooded port admits
+  // The leader dials its followers, so catching up does not show that the flooded port accepts
   // members. The leader rejects this request's stale term, but has to respond to it.
   const rpcHeader = { protocolVersion: 3, id: utf8(address), addr: utf8(address) };
   await transport.appendEntries(leader, leader, new AppendEntriesRequest({ rpcHeader, term: 0 }));

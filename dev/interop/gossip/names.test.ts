@@ -44,7 +44,7 @@ async function waitForAddress(
 }
 
 describe('a pool with serf agents', () => {
-  it('rejects an incompatible member, reports both versions, and still admits others', async () => {
+  it('rejects an incompatible member, reports both versions, and still accepts others', async () => {
     const agent = await SerfAgent.start('go-1', {});
     const mismatched = await startMember('ts', 'mismatched', { protocol: 'memberlist' });
     await expect(join(mismatched, agent)).rejects.toThrow(
@@ -85,7 +85,7 @@ describe('a pool with serf agents', () => {
     });
   }
 
-  it('admits members over IPv6', async ({ skip }) => {
+  it('accepts members over IPv6', async ({ skip }) => {
     const addresses = Object.values(networkInterfaces()).flat();
     skip(!addresses.some((found) => found?.address === '::1'), 'needs IPv6 on loopback');
     const agent = await SerfAgent.start('go-1', { host: '[::1]' });
