@@ -422,7 +422,8 @@ export class NodeRunner implements NodeContext {
     this.#runGuarded(() => this.pendingReplies.failAll(reason));
     this.inFlight.failAll(reason);
     if (failureWrite !== undefined) tasks.set('the failure record write', failureWrite);
-    // Give the transport a microtask to send the responses above, which tell the leader the cause.
+    // The responses above tell the leader the cause. Wait one microtask, because a custom transport
+    // may batch its writes that way and drop unsent responses as soon as it is closed.
     if (hasFailed) await null;
     if (supportsClose(trans)) tasks.set('the transport', (async () => trans.close())());
     await awaitShutdownTasks(this.clock, tasks, SHUTDOWN_TIMEOUT_MS);

@@ -12,6 +12,7 @@ import { InmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import { Configuration } from '../../configuration.ts';
 import { ErrLogNotFound, ErrRaftShutdown } from '../../errors.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';
+import { RPC } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
 
 describe('a leader whose disk hangs', () => {
@@ -167,5 +168,29 @@ describe('a failed log write', () => {
     await time.result(nodes.close());
     expect(store.inner.getLog(2).term).toBe(1);
     expect(() => store.inner.getLog(3)).toThrow(ErrLogNotFound);
+  });
+
+  it('lets a transport that writes in a microtask send the cause before it is closed', async () => {
+    const store = new ExtendedHookedStore();
+    const { nodes, time, node } = await startUnbootstrapped(store);
+    const { transport } = node;
+    const events: string[] = [];
+    const close = transport.close.bind(transport);
+    transport.close = () => {
+      events.push('closed');
+      return close();
+    };
+    store.onWrite = (what) => {
+      if (what.startsWith('store')) throw new Error('disk is full');
+    };
+    const entries = [logOf(1, 1)];
+    const request = new AppendEntriesRequest({ rpcHeader: headerOf('c'), term: 1, entries });
+    const rpc = new RPC(request, null, ({ error }) => {
+      queueMicrotask(() => events.push(`sent ${error?.message}`));
+    });
+    await transport.consumer().send(rpc);
+    await time.until(() => events.length === 2, 'it has responded and closed the transport');
+    expect(events).toEqual([expect.stringMatching(/^sent .*disk is full/), 'closed']);
+    await time.result(nodes.close());
   });
 });
