@@ -2,6 +2,7 @@ import { bootstrapCluster } from '../../../raft/bootstrap.ts';
 import { Configuration, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
 import type { FSM } from '../../../raft/ports/fsm.ts';
 import { Raft } from '../../../raft/raft.ts';
+import type { NodeDependencies } from '../../../raft/runtime/shared/node-dependencies.ts';
 import { RaftState } from '../../../raft/state.ts';
 import { newLogCache } from '../../../store/log-cache.ts';
 import { AtomicDiskStore, DiskStore } from '../disk/disk-log-store.ts';
@@ -19,11 +20,12 @@ import type { World } from './world.ts';
 /** Creates a process's state machine, replacing the simulator's default. */
 export type NewFSM = (id: ServerID, process: SimProcess) => FSM;
 
-/** The config, the state machine, the stores and the transport of a process. */
-export type NodeParts = Parameters<typeof Raft.start>[0];
-
 /** A hook that can replace a node's dependencies before it starts. */
-export type Prepare = (node: SimNode, process: SimProcess, parts: NodeParts) => Promise<NodeParts>;
+export type Prepare = (
+  node: SimNode,
+  process: SimProcess,
+  dependencies: NodeDependencies,
+) => Promise<NodeDependencies>;
 
 /** Creates the profile's Raft nodes, named `n1`, `n2` and so on, without starting them. */
 export function newRaftCluster(
@@ -80,8 +82,10 @@ export function raftProgram(
     }
     node.fsm = newSimFSM(node, process);
     const fsm = newFSM?.(id, process) ?? node.fsm;
-    const parts = { config, fsm, logs, stable, snaps, trans, limits: profile.limits };
-    return new RunningNode(await Raft.start(prepare ? await prepare(node, process, parts) : parts));
+    const dependencies = { config, fsm, logs, stable, snaps, trans, limits: profile.limits };
+    return new RunningNode(
+      await Raft.start(prepare ? await prepare(node, process, dependencies) : dependencies),
+    );
   };
 }
 

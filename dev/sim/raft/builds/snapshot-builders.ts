@@ -1,7 +1,7 @@
 import type { Random } from '../../../../internal/random.ts';
 import { setSnapshotBuilder } from '../../../../raft/ports/snapshot-builder.ts';
+import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
-import type { NodeParts } from '../../../../testing/sim/world/raft-program.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import { randomStreams, type World } from '../../../../testing/sim/world/world.ts';
@@ -28,11 +28,11 @@ export class SnapshotBuilders {
     world.checker.watch({ restored: ({ id }) => this.#monitors.get(id)?.restored() });
   }
 
-  /** Returns the parts that `process` starts its node with. */
-  prepare(node: SimNode, process: SimProcess, parts: NodeParts): NodeParts {
-    const { fsm, config } = parts;
+  /** Returns the dependencies that `process` starts its node with. */
+  prepare(node: SimNode, process: SimProcess, dependencies: NodeDependencies): NodeDependencies {
+    const { fsm, config } = dependencies;
     const keepsOwnState = fsm !== node.fsm || config.noSnapshotRestoreOnStart;
-    if (keepsOwnState || this.#random.next() >= this.#share) return parts;
+    if (keepsOwnState || this.#random.next() >= this.#share) return dependencies;
     const monitor = new BuildMonitor(node, (event) => {
       node.world.write?.(node.id, event);
       this.counts.set(event, (this.counts.get(event) ?? 0) + 1);
@@ -40,6 +40,6 @@ export class SnapshotBuilders {
     this.#monitors.set(node.id, monitor);
     setSnapshotBuilder(fsm, new SimSnapshotBuilder(node, process, this.#random, monitor));
     const logger = monitor.watchLogger(node.newLogger(process));
-    return { ...parts, config: { ...config, logger } };
+    return { ...dependencies, config: { ...config, logger } };
   }
 }
