@@ -325,16 +325,12 @@ const MAX_ELECTION_TIMEOUT_MS = 86_400_000;
 /** The keys that a config may have. */
 const CONFIG_KEYS: readonly string[] = Object.keys(VALIDATORS);
 
-const checkIsObject = withCode('ERR_INVALID_CONFIG', (name, config) => {
-  checkObject(name, 'an object like the result of defaultConfig()', config);
-});
-
 /**
  * Checks the type of every field. JavaScript callers can pass anything, and the range checks would
  * not reject NaN or a string.
  */
 const checkTypes = withCode('ERR_INVALID_CONFIG', (name, config) => {
-  checkIsObject(name, config);
+  checkObject(name, 'an object like the result of defaultConfig()', config);
   const misspelled = findMisspelled(Object(config), CONFIG_KEYS);
   if (misspelled !== null) throw invalidConfig(`config has an unknown key ${misspelled}`);
   for (const [key, validate] of Object.entries(VALIDATORS)) validate(key, Object(config)[key]);
@@ -399,7 +395,8 @@ export function validateConfig(config: Config): void {
 
 /** Returns a validated copy. It is the copy that is checked, because it lacks inherited fields. */
 export function copyConfig(config: Config): Config {
-  checkIsObject('config', config);
+  // `newRaft` reads the logger and the meter from the original, which may inherit them.
+  checkTypes('config', config);
   const copy = { ...config };
   validateConfig(copy);
   return copy;

@@ -4,6 +4,7 @@ import { Gate, TestCluster, type TestNode, type TestNodeOptions } from '../dev/f
 import { newRaft } from '../index.ts';
 import { utf8 } from '../internal/bytes.ts';
 import { hasExistingState } from './bootstrap.ts';
+import { defaultConfig } from './config.ts';
 import { Configuration, ServerSuffrage } from './configuration.ts';
 import {
   ErrCantBootstrap,
@@ -125,6 +126,14 @@ describe('starting and stopping', () => {
     const { config, fsm, store, snaps, transport } = new TestCluster().add();
     const start = newRaft(Object.create(config), fsm, store, store, snaps, transport);
     await expect(start).rejects.toMatchObject({ code: 'ERR_INVALID_CONFIG' });
+  });
+
+  it('rejects an inherited logger that lacks a method', async () => {
+    const { fsm, store, snaps, transport } = new TestCluster().add();
+    const config = { ...defaultConfig(), localID: 'a' };
+    Object.setPrototypeOf(config, { logger: { info() {} } });
+    const start = newRaft(config, fsm, store, store, snaps, transport);
+    await expect(start).rejects.toThrow('logger must be an object with trace()');
   });
 
   it('ignores changes to the config object after startup', async () => {
