@@ -13,6 +13,7 @@ import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
 import { checkImport } from './loading.ts';
 import {
+  deadCitations,
   deadLinks,
   exportTargets,
   fileListProblems,
@@ -49,11 +50,16 @@ function checkFiles({ files, unpackedSize }: Packed, targets: readonly string[])
 
 async function checkLinks(folder: string, packed: Packed): Promise<void> {
   const files = packed.files.map(({ path }) => path);
-  const texts = new Map<string, string>();
-  for (const path of files.filter((file) => file.endsWith('.md'))) {
-    texts.set(path, await readFile(join(folder, 'node_modules/quorate', path), 'utf8'));
-  }
-  const dead = deadLinks(texts, files);
+  const read = async (pattern: RegExp) => {
+    const texts = new Map<string, string>();
+    for (const path of files.filter((file) => pattern.test(file))) {
+      texts.set(path, await readFile(join(folder, 'node_modules/quorate', path), 'utf8'));
+    }
+    return texts;
+  };
+  const pages = await read(/\.md$/);
+  const sources = await read(/\.([cm]?[jt]s|html|json|yml)$/);
+  const dead = [...deadLinks(pages, files), ...deadCitations(sources, pages)];
   if (dead.length > 0) throw new Error(dead.join('\n'));
 }
 

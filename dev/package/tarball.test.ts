@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { allPaths, readText } from '../lint/source-tree.ts';
-import { deadLinks, exportTargets, fileListProblems } from './tarball.ts';
+import {
+  deadCitations,
+  deadLinks,
+  exportTargets,
+  fileListProblems,
+  MAINTAINER_PAGES,
+} from './tarball.ts';
 
 const exports = {
   '.': { types: './dist/index.d.ts', default: './dist/index.js' },
@@ -38,6 +44,8 @@ describe('tarball checks', () => {
     'dist/examples/kv/server.js',
     'dev/bench/run.js',
     'dist/vitest.config.js',
+    'CONTRIBUTING.md',
+    'docs/maintainers/formats.md',
   ])('rejects %s', (file) => {
     expect(fileListProblems([...complete, file], ['dist/index.js'])).toEqual([
       `${file} does not belong in the tarball`,
@@ -55,8 +63,17 @@ describe('tarball checks', () => {
     ]);
   });
 
+  it('reports messages that cite pages missing from the tarball', () => {
+    const sources = new Map([['dist/a.js', "'see docs/a.md', 'see docs/maintainers/formats.md'"]]);
+    expect(deadCitations(sources, new Map([['docs/a.md', '']]))).toEqual([
+      'dist/a.js: cites docs/maintainers/formats.md, which does not exist',
+    ]);
+  });
+
   it('finds no broken links in the published documents', () => {
-    const shipped = allPaths().filter((path) => /^(docs\/.*|[A-Z]+\.md|LICENSE)$/.test(path));
+    const shipped = allPaths()
+      .filter((path) => /^(docs\/.*|[A-Z]+\.md|LICENSE)$/.test(path))
+      .filter((path) => !MAINTAINER_PAGES.test(path));
     const documents = shipped.filter((path) => path.endsWith('.md'));
     const texts = new Map(documents.map((path) => [path, readText(path)] as const));
     expect(texts.size).toBeGreaterThan(10);

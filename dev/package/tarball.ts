@@ -1,9 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import process from 'node:process';
-import { brokenLinks } from '../lint/documents.ts';
+import { brokenCitations, brokenLinks } from '../lint/documents.ts';
 
 /** Files that users do not need, or that their test runners could pick up by accident. */
 const UNWANTED = /\.(test|config)\.|(^|\/)(dev|node_modules)\/|(^|\/)examples\/.*\.[jt]s$/;
+/** Pages for people who change quorate, which stay in the repository. */
+export const MAINTAINER_PAGES = /^(CONTRIBUTING\.md$|docs\/maintainers\/)/;
 /** Generated CLI assets that no module imports. */
 const BUNDLED = [
   'dist/bundle/addons/cli/dashboard/page.html',
@@ -52,7 +54,7 @@ export function exportTargets(
 /** Reports unwanted and missing files in a tarball. */
 export function fileListProblems(files: readonly string[], targets: Iterable<string>): string[] {
   const included = new Set(files);
-  const unwanted = files.filter((file) => UNWANTED.test(file));
+  const unwanted = files.filter((file) => UNWANTED.test(file) || MAINTAINER_PAGES.test(file));
   const rootFiles = ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md', 'package.json'];
   const wanted = [
     ...rootFiles,
@@ -77,4 +79,12 @@ export function deadLinks(texts: ReadonlyMap<string, string>, files: readonly st
   const included = (path: string) =>
     path.endsWith('.ts') || files.some((file) => file === path || file.startsWith(`${path}/`));
   return [...texts].flatMap(([path, text]) => brokenLinks(path, text, included));
+}
+
+/** Reports pages that the tarball's code, types or alerts cite, but that it does not include. */
+export function deadCitations(
+  sources: ReadonlyMap<string, string>,
+  pages: ReadonlyMap<string, string>,
+): string[] {
+  return [...sources].flatMap(([path, source]) => brokenCitations(path, source, pages));
 }

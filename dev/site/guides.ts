@@ -21,7 +21,7 @@ export interface Guide {
 /** The page that lists all the others. */
 export const INDEX = 'docs/README.md';
 
-const GUIDE_PATH = /^(docs\/(?!api-report\/).*|CHANGELOG|CONTRIBUTING|SECURITY)\.md$/;
+const GUIDE_PATH = /^(docs\/(?!api-report\/|maintainers\/).*|CHANGELOG|SECURITY)\.md$/;
 const LINK = /\[([^\]]+)\]\((?!\w+:|#)([^)#\s]+)[^)\s]*\)/g;
 const LINKED_IMAGE = /\[(!\[[^\]]*\]\([^)]*\))\]\([^)]*\)/g;
 

@@ -20,7 +20,7 @@ interface Unstored {
  */
 export const restoresAreConfirmed: Invariant = {
   name: 'restores-are-confirmed',
-  source: 'docs/maintainers/safety-invariants.md (invariant 10: never overwrite committed entries)',
+  source: 'Raft paper, Figure 3 (State Machine Safety)',
   watch(facts, violated) {
     const unstored = new Map<string, Unstored>();
     const isConfirmed = (node: NodeView, { term, restoredMs }: Unstored): boolean =>
