@@ -32,6 +32,17 @@ export function sections(markdown: string): SearchTarget[] {
 }
 
 /**
+ * Shortens "How do I add a node?" to "Add a node". TypeDoc ranks a result up to ten times higher if
+ * its title starts with the query, and readers search for the task rather than the whole question.
+ */
+function resultTitle(heading: string): string {
+  return heading.replace(
+    /^How do I (.)(.*)\?$/,
+    (_, initial: string, rest: string) => initial.toUpperCase() + rest,
+  );
+}
+
+/**
  * Adds Go names, guide sections and table rows to the search index. TypeDoc indexes only
  * reflections, so each section or row gets a synthetic one, whose URL is added to `urls`.
  */
@@ -68,7 +79,7 @@ export function extendSearch(
     page.relevanceBoost = 3;
     add(page, { document: top?.text ?? text, ...headingField(page.name) });
     for (const target of [...others, ...namedRows(text)]) {
-      const result = new DocumentReflection(target.title, page, [], {});
+      const result = new DocumentReflection(resultTitle(target.title), page, [], {});
       result.relevanceBoost = 2;
       urls.set(result, `${url}#${target.anchor}`);
       add(result, {

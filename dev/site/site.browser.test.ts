@@ -49,6 +49,14 @@ it.each([
   ['CLI', 'reference/cli'],
   ['throughput', 'reference/benchmarks'],
   ['latency', 'reference/benchmarks'],
+  ['add a node', 'faq'],
+  ['remove a node', 'faq'],
+  ['replace a node', 'faq'],
+  ['learner', 'faq'],
+  ['rolling upgrade', 'operations/upgrading'],
+  ['clock skew', 'concepts/failure-modes'],
+  ['joint consensus', 'concepts/non-goals'],
+  ['leader priority', 'concepts/non-goals'],
 ])('answers a search for "%s" with %s as the first result', async (phrase, expected) => {
   expect(await firstResult(phrase)).toBe(`docs/${expected}.html`);
 });
