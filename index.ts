@@ -1,5 +1,5 @@
 /**
- * Raft consensus for Node.js, with the API, wire protocol and disk formats of hashicorp/raft.
+ * Raft consensus for Node.js, with the API, wire protocol and snapshot format of hashicorp/raft.
  *
  * Raft keeps copies of a state machine consistent across servers. An elected leader orders commands
  * in a replicated log, and every server applies the committed commands in that order. The cluster
