@@ -67,8 +67,8 @@ export interface LeaderInfo {
 }
 
 /**
- * The operations of a Raft node, implemented by `Raft` and by test fakes. Timeouts are in
- * milliseconds, with 0 meaning no limit, and can be combined with an `AbortSignal`.
+ * The operations of a Raft node, as an interface. Accept this type instead of `Raft`, so that your
+ * tests can pass a `FakeRaft` from `quorate/testing`.
  */
 export interface RaftNode {
   /**

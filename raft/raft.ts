@@ -61,11 +61,13 @@ import type { Timeout } from './timeout.ts';
  * `readIndex()` on the leader and then read your state machine. Followers do not forward these
  * calls: they fail with `ErrNotLeader`, and `leaderWithID()` tells you where to retry.
  *
- * Asynchronous methods return a {@link Future}, which you can await like a promise. The node stops
- * if a store write fails or the state machine throws while applying a command; watch `stopped` to
- * detect that. When you are done, call `shutdown()` and then close the stores.
+ * Asynchronous methods return a {@link Future}, which you can await like a promise. Timeouts are in
+ * milliseconds, with 0 meaning no limit, and can be combined with an `AbortSignal`.
  *
- * {@link RaftNode} documents each method and its errors. Go: `Raft`.
+ * The node stops if a store write fails or the state machine throws while applying a command; watch
+ * `stopped` to detect that. When you are done, call `shutdown()` and then close the stores.
+ *
+ * To substitute a fake in tests, write your code against {@link RaftNode}. Go: `Raft`.
  */
 export class Raft implements RaftNode {
   readonly #runner: NodeRunner;

@@ -4,6 +4,7 @@ import ts from 'typescript';
 import { anchorOf } from '../lint/documents.ts';
 import { readText } from '../lint/source-tree.ts';
 import { ROOT } from '../root.ts';
+import { arrange, CONFIG_SUBJECTS, type Groups } from '../site/contents.ts';
 
 interface Section {
   readonly title: string;
@@ -11,6 +12,8 @@ interface Section {
   readonly subpath: string;
   readonly type: string;
   readonly usage: string;
+  /** Subheadings for a long list of options. Without them, options are in source order. */
+  readonly subjects?: Groups;
 }
 
 const SECTIONS: readonly Section[] = [
@@ -19,6 +22,7 @@ const SECTIONS: readonly Section[] = [
     subpath: '.',
     type: 'Config',
     usage: 'Pass it to `newRaft()`. Start from `defaultConfig()` and set `localID`.',
+    subjects: CONFIG_SUBJECTS,
   },
   {
     title: 'Reloadable settings',
@@ -119,6 +123,7 @@ function formatOption(
   checker: ts.TypeChecker,
   owner: string,
   option: ts.Symbol,
+  heading: string,
   prefix = '',
 ): string[] {
   const name = `${prefix}${option.name}`;
@@ -134,12 +139,29 @@ function formatOption(
   const fields = isObject ? checker.getTypeAtLocation(declaration.type).getProperties() : [];
   const isOptional = (option.flags & ts.SymbolFlags.Optional) !== 0;
   return [
-    `### \`${name}\``,
+    `${heading} \`${name}\``,
     `Type: \`${GENERIC_TYPES[`${owner}.${name}`] ?? declaredType}\`${isOptional ? ' (optional)' : ''}`,
     ...stabilityNotice(option),
     description,
-    ...fields.flatMap((field) => formatOption(checker, owner, field, `${name}.`)),
+    ...fields.flatMap((field) => formatOption(checker, owner, field, heading, `${name}.`)),
   ];
+}
+
+function formatOptions(
+  checker: ts.TypeChecker,
+  { type, subjects }: Section,
+  options: readonly ts.Symbol[],
+): string[] {
+  if (subjects === undefined)
+    return options.flatMap((one) => formatOption(checker, type, one, '###'));
+  const { groups, rest } = arrange(subjects, options, ({ name }) => name);
+  if (rest.length > 0) {
+    throw new Error(`assign ${rest.map(({ name }) => name)} to a subject in dev/site/contents.ts`);
+  }
+  return groups.flatMap(([title, members]) => [
+    `### ${title}`,
+    ...members.flatMap((one) => formatOption(checker, type, one, '####')),
+  ]);
 }
 
 function declarationFile({ subpath }: Section): string {
@@ -158,7 +180,7 @@ function formatSection(program: ts.Program, section: Section): string[] {
     `## ${section.title}`,
     ...stabilityNotice(type.symbol),
     `\`${section.type}\`, exported by \`${importPath}\`. ${section.usage}`,
-    ...type.getProperties().flatMap((option) => formatOption(checker, section.type, option)),
+    ...formatOptions(checker, section, type.getProperties()),
   ];
 }
 

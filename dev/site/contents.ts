@@ -3,6 +3,19 @@
 /** Maps group titles to whitespace-separated member names. `*` is a wildcard. */
 export type Groups = Readonly<Record<string, string>>;
 
+/** The settings of `Config` by subject, on its API page and in the configuration reference. */
+export const CONFIG_SUBJECTS: Groups = {
+  'Common options': 'localID logLevel logger heartbeatTimeout electionTimeout leaderLeaseTimeout',
+  'Snapshots and compaction': 'snapshotThreshold snapshotInterval trailingLogs',
+  Replication: 'maxCommandSize maxAppendEntries commitTimeout eagerCommit',
+  'Elections and leadership': 'notifyCh electionTimeoutMax preVoteDisabled shutdownOnRemove',
+  'Logging and metrics': 'logOutput slowApplyThreshold meter noLegacyTelemetry',
+  'Startup and recovery': `restoreCommittedLogs noSnapshotRestoreOnStart diskTimeout
+    restoreGracePeriod skipEntries`,
+  Testing: 'clock random strictTestGuard',
+  'Go compatibility': 'protocolVersion batchApplyCh',
+};
+
 /** Groups the members of modules and large classes by task. The first match wins. */
 export const TASKS: Readonly<Record<string, Groups>> = {
   quorate: {
@@ -27,13 +40,14 @@ export const TASKS: Readonly<Record<string, Groups>> = {
       decodeConfiguration`,
     'Time and random numbers': '*Clock Timestamp TimerHandle *Random',
   },
+  'quorate.Config': CONFIG_SUBJECTS,
   'quorate.Raft': {
     'Reads and writes': 'apply applyLog barrier verifyLeader readIndex waitFor*',
     Membership: `addVoter addNonvoter demoteVoter removeServer getConfiguration bootstrapCluster
       leadershipTransfer* addPeer removePeer`,
     Snapshots: 'snapshot restore*',
-    Observability: `state leader leaderWithID leaderCh registerObserver deregisterObserver stats
-      lastContact *Index currentTerm clusterID toString`,
+    Observability: `state leader leaderWithID leaderCh registerObserver deregisterObserver status
+      stats lastContact *Index currentTerm clusterID toString`,
     'Configuration and shutdown': 'reload* shutdown stopped fatal *Dispose*',
   },
   'quorate/typed': {

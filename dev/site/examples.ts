@@ -50,15 +50,13 @@ export function commentOf(symbol: DeclarationReflection): Comment | undefined {
   return symbol.getAllSignatures()[0]?.comment ?? symbol.comment;
 }
 
-/** Attaches each example to its symbols. Examples for `Raft` methods also apply to `RaftNode`. */
+/** Attaches each example to its symbols. */
 export function addExamples(converter: Converter, project: ProjectReflection): void {
   const symbols = symbolsOf(project);
   for (const { path, names, markdown } of sharedExamples()) {
     const file = new MinimalSourceFile(markdown, normalizePath(join(ROOT, path)));
     const { content } = converter.parseRawComment(file, project.files);
-    for (const name of new Set(
-      names.flatMap((one) => [one, one.replace(/^Raft\./, 'RaftNode.')]),
-    )) {
+    for (const name of names) {
       const symbol = symbols.get(name);
       const comment = symbol && commentOf(symbol);
       if (comment === undefined) throw new Error(`${path}: expected a public name, got ${name}`);

@@ -51,5 +51,7 @@ export function groupByTask(project: ProjectReflection, guides: readonly Guide[]
       throw new Error(`contents.ts names ${path}, which is not exported`);
     const { groups, rest } = arrange(tasks, owner.children ?? [], ({ name }) => name);
     setGroups(owner, [...groups, ['More', rest]]);
+    // The declaration at the top of an interface's page lists the members in this order.
+    owner.children = [...groups.flatMap(([, members]) => members), ...rest];
   }
 }

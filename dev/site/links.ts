@@ -19,6 +19,28 @@ export function linkNames(url: string, html: string, targets: ReadonlyMap<string
   });
 }
 
+const PAPER = 'https://raft.github.io/raft.pdf';
+const THESIS = 'https://web.stanford.edu/~ouster/cgi-bin/papers/OngaroPhD.pdf';
+
+const SECTION = String.raw`§\d+(?:\.\d+)*`;
+const CITATION = new RegExp(
+  [
+    // Text that must not contain a link, markup, and sections of other documents.
+    String.raw`<(a|code|head|script)\b.*?</\1>|<[^>]*>|RFC\s+\d+,?\s+${SECTION}`,
+    String.raw`((?:Raft|Ongaro's)\s+thesis(?!,?\s+§)|\bthesis,?\s+(?:${SECTION}|chapter\s+\d+)|${SECTION}\s+of\s+the\s+thesis)`,
+    String.raw`(${SECTION}(?:\s+of\s+the\s+paper)?|Raft\s+paper)`,
+  ].join('|'),
+  'gs',
+);
+
+/** Links citations: "thesis §6.4" to Ongaro's thesis, and a bare "§5.2" to the Raft paper. */
+export function linkCitations(html: string): string {
+  return html.replace(CITATION, (whole, _tag, thesis?: string, paper?: string) => {
+    if (thesis) return `<a href="${THESIS}" title="Diego Ongaro's Raft thesis">${whole}</a>`;
+    return paper ? `<a href="${PAPER}" title="The Raft paper">${whole}</a>` : whole;
+  });
+}
+
 /**
  * Reports links to missing files, missing anchors, and files that are neither pages nor assets.
  *

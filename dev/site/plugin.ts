@@ -17,7 +17,9 @@ import { addExamples } from './examples.ts';
 import { addGoNotes, findGoNames, type GoNames } from './go-names.ts';
 import { groupByTask } from './groups.ts';
 import { addGuides, type Guide } from './guides.ts';
-import { anchorRows, linkNames } from './links.ts';
+import { anchorRows, linkCitations, linkNames } from './links.ts';
+import { extendMarkdown } from './markdown.ts';
+import { mergeRaftNode } from './raft-node.ts';
 import { extendSearch, namedRows, sections } from './search.ts';
 
 /** The playground's path within the site. */
@@ -56,23 +58,6 @@ function linkTargets(project: ProjectReflection, guides: readonly Guide[], route
   return targets;
 }
 
-/** A markdown-it token. The package ships no types. */
-interface Token {
-  readonly type: string;
-  readonly content: string;
-  children?: Token[] | null;
-}
-
-/** Includes inline code in heading anchors, as GitHub does. TypeDoc omits it by default. */
-function keepCodeInHeadings(app: Application): void {
-  const addText = ({ tokens }: { tokens: Token[] }) => {
-    for (const token of tokens.flatMap(({ children }) => children ?? [])) {
-      if (token.type === 'code_inline') token.children = [{ type: 'text', content: token.content }];
-    }
-  };
-  app.options.setValue('markdownItLoader', (parser) => parser.core.ruler.push('code', addText));
-}
-
 /** Installs the site plugin. The returned map is filled with guide and section URLs on build. */
 export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> {
   const { converter, renderer } = app;
@@ -91,7 +76,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   }
   renderer.defineRouter('site', SiteRouter);
   app.options.setValue('router', 'site');
-  keepCodeInHeadings(app);
+  extendMarkdown(app);
 
   converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     for (const module of project.children ?? []) {
@@ -101,6 +86,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   const complete = ({ project }: { project: ProjectReflection }) => {
     guides = addGuides(converter, project);
     for (const { page, url } of guides) urls.set(page, url);
+    mergeRaftNode(project);
     groupByTask(project, guides);
     addExamples(converter, project);
     goNames = findGoNames(project);
@@ -120,7 +106,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   renderer.on(PageEvent.END, (page) => {
     // TypeDoc links to the README by directory, which does not work over file://.
     const html = (page.contents ?? '').replace(/href="((?:\.\.?\/)+)(?=[#"])/g, '$&index.html');
-    page.contents = linkNames(page.url, anchorRows(html), targets);
+    page.contents = linkNames(page.url, linkCitations(anchorRows(html)), targets);
   });
   return urls;
 }

@@ -1,13 +1,14 @@
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import type { Page } from 'puppeteer-core';
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { newProfile } from '../browser/profile.ts';
+import { readText } from '../lint/source-tree.ts';
 import { ROOT } from '../root.ts';
 
 let page: Page;
@@ -99,3 +100,72 @@ it.each([
   const image = `document.querySelector('img[src^="../"][src$="/${diagram}.svg"]')`;
   expect(await page.evaluate(`${image}.naturalWidth`)).toBeGreaterThan(0);
 });
+
+/** Opens a page and returns the text, or another property, of each element that matches. */
+async function select(path: string, selector: string, property = 'textContent'): Promise<unknown> {
+  await page.goto(`${siteURL}/${path}.html`);
+  const elements = `document.querySelectorAll(${JSON.stringify(selector)})`;
+  return page.evaluate(`[...${elements}].map((element) => element.${property}.trim())`);
+}
+
+const CONFIG = 'interfaces/quorate.Config';
+const RAFT = 'classes/quorate.Raft';
+const RAFT_NODE = 'interfaces/quorate.RaftNode';
+
+it.each(['index', 'docs/reference/errors', RAFT])('shows the version on %s', async (path) => {
+  const { version } = JSON.parse(readText('package.json'));
+  expect(await select(path, 'header .title')).toEqual([`quorate - v${version}`]);
+});
+
+it.each([
+  [CONFIG, '.tsd-member-group h2', '.tsd-member > h3'],
+  ['docs/reference/configuration', '.col-content h3', '.col-content h4'],
+])('lists the common options first on %s', async (path, subjects, options) => {
+  expect(await select(path, subjects)).toHaveProperty('0', 'Common options');
+  expect(await select(path, options)).toHaveProperty('0', 'localID');
+});
+
+it('starts the declaration of Config with the common options', async () => {
+  expect(await select(CONFIG, '.tsd-signature a.tsd-kind-property')).toHaveProperty('0', 'localID');
+});
+
+it('links each citation to the paper or the thesis', async () => {
+  const paper = await select(RAFT, 'a[href$="/raft.pdf"]');
+  const thesis = await select(RAFT, 'a[href$="/OngaroPhD.pdf"]');
+  expect(paper).toEqual(expect.arrayContaining(['§5.3', '§6']));
+  expect(paper).not.toContain('§6.4');
+  expect(thesis).toEqual(expect.arrayContaining(['thesis §6.4', 'thesis chapter 4']));
+});
+
+it('documents the methods on Raft, and links to them from RaftNode', async () => {
+  const description = expect.stringContaining('Proposes a command.');
+  expect(await select(RAFT, '.col-content')).toEqual([description]);
+  expect(await select(RAFT, '.col-content')).not.toEqual([
+    expect.stringContaining('RaftNode.apply'),
+  ]);
+  expect(await select(RAFT_NODE, '.col-content')).not.toEqual([description]);
+  expect(await select(RAFT_NODE, '.col-content a', 'href')).toContain(
+    `${siteURL}/${RAFT}.html#apply`,
+  );
+});
+
+it('leaves out the maintainer pages', async () => {
+  const files = await readdir(fileURLToPath(siteURL), { recursive: true });
+  expect(files.filter((path) => /maintainers|contributing/.test(path))).toEqual([]);
+});
+
+it.each(['reference/errors', 'reference/benchmarks', 'migration/differences-from-go'])(
+  'fits the tables of %s on a phone, with labeled cells',
+  async (guide) => {
+    await page.setViewport({ width: 375, height: 667 });
+    onTestFinished(() => page.setViewport(null));
+    await page.goto(`${siteURL}/docs/${guide}.html`);
+    const tables = await page.evaluate(`[...document.querySelectorAll('table')].map((table) => ({
+      scrolls: table.scrollWidth > table.clientWidth,
+      heading: table.querySelector('th + th').textContent,
+      label: getComputedStyle(table.querySelector('td + td'), '::before').content,
+    })).map(({ scrolls, heading, label }) => !scrolls && label.includes(heading))`);
+    expect(tables).toContain(true);
+    expect(tables).not.toContain(false);
+  },
+);
