@@ -1,5 +1,12 @@
 import { defineConfig } from 'vitest/config';
-import type { Reporter } from 'vitest/node';
+import {
+  DefaultReporter,
+  type Reporter,
+  type TestCase,
+  type TestModule,
+  type TestModuleState,
+  type TestSpecification,
+} from 'vitest/node';
 
 /** Timeouts only stop hung tests; no test asserts on elapsed time. */
 const MINUTE_MS = 60_000;
@@ -58,10 +65,39 @@ const skipReasons: Reporter = {
   },
 };
 
+/** Prints progress, failures and the summary. Pass `--reporter=default` to list files and slow tests. */
+class ProgressReporter extends DefaultReporter {
+  #files = 0;
+  #finishedFiles = 0;
+
+  override onTestRunStart(specifications: readonly TestSpecification[]): void {
+    super.onTestRunStart(specifications);
+    this.#files = specifications.length;
+    this.#finishedFiles = 0;
+  }
+
+  override onTestModuleEnd(module: TestModule): void {
+    super.onTestModuleEnd(module);
+    this.#finishedFiles += 1;
+    // A terminal has Vitest's live counters. Other output gets about ten progress lines.
+    if (!this.isTTY && this.#finishedFiles % Math.ceil(this.#files / 10) === 0) {
+      this.log(` ${this.#finishedFiles} of ${this.#files} test files finished`);
+    }
+  }
+
+  protected override printTestModule(module: TestModule): void {
+    if (module.state() === 'failed') super.printTestModule(module);
+  }
+
+  protected override printTestCase(state: TestModuleState, test: TestCase): void {
+    if (test.result().state === 'failed') super.printTestCase(state, test);
+  }
+}
+
 export default defineConfig({
   test: {
     environment: 'node',
-    reporters: [skipReasons, 'default'],
+    reporters: [skipReasons, new ProgressReporter()],
     // Processes, not threads: a native store that crashes takes one test file down, not the run.
     pool: 'forks',
     // Three processes suit two cores, because tests often wait for real-time elections.
