@@ -20,7 +20,7 @@ const LOCK = `nightly-report${HTML}`;
 async function startCluster() {
   const root = await temporaryDirectory(onTestFinished);
   const peers: Record<string, string> = {};
-  for (const name of ['a', 'b', 'c']) peers[name + HTML] = await freeAddress();
+  for (const name of ['node1', 'node2', 'node3']) peers[name + HTML] = await freeAddress();
   const starts = Object.entries(peers).map(async ([id, address], i) => {
     const map = replicatedMap<string, number>();
     const data = join(root, String(i));

@@ -1,26 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import {
-  printedLines,
-  requestHTTP,
-  type ServerPlacement,
-  startService,
-} from '../processes/cluster/http-service.ts';
+import { printedLines, requestHTTP, startService } from '../processes/cluster/http-service.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { parseCurl } from './curl.ts';
-import { documentedProgram, readCodeBlocks } from './page-service.ts';
+import { documentedProgram, onFreePorts, readCodeBlocks } from './page-service.ts';
 
 const NAMES = ['a', 'b', 'c'];
 const WRITERS = 12;
 const KILLS = 3;
-
-/** Uses free ports in place of 7001 to 7003 and 8001 to 8003. */
-const adapt = (program: string, { port, directory }: ServerPlacement): string =>
-  program
-    .replace(/\b([78])00([123])\b/g, (_, kind, number) =>
-      String(port + Number(number) - 1 + (kind === '8' ? 1000 : 0)),
-    )
-    .replace('data: `', `$&${directory}/`);
 
 /** Stops `a` like Ctrl-C, and the others like a process manager. */
 const stopAll = (service: ProcessCluster) =>
@@ -42,7 +29,7 @@ async function replayConsole(service: ProcessCluster, console: string): Promise<
 
 it('issues sequential invoice numbers and runs the job once in the README example', async () => {
   const [program = ''] = readCodeBlocks('README.md', 'js');
-  await using service = await startService(documentedProgram(program, adapt));
+  await using service = await startService(documentedProgram(program, onFreePorts));
   await waitFor('four lines', async () => printedLines(service).length >= 4);
   expect(await stopAll(service)).toEqual([0, 0, 0]);
   expect(printedLines(service).sort()).toEqual(['invoice 1', 'invoice 2', 'invoice 3', 'welcome']);
@@ -52,7 +39,7 @@ describe('docs/getting-started/quickstart.md', () => {
   const [program = ''] = readCodeBlocks('docs/getting-started/quickstart.md', 'js');
 
   it('keeps serving writes while each process is killed in turn', async () => {
-    await using service = await startService(documentedProgram(program, adapt));
+    await using service = await startService(documentedProgram(program, onFreePorts));
     const write = (name: string, path: string, value: number) =>
       requestHTTP(service, name, path, { method: 'PUT', body: String(value) });
     // Bootstrap needs all three replicas, so wait for a write before killing any.
@@ -78,7 +65,7 @@ describe('docs/getting-started/quickstart.md', () => {
     const atNight = (text: string) =>
       text.replace('new Date()', "new Date('2026-12-17T03:05:00Z')").replace('60_000)', '100)');
     expect(atNight(program)).toMatch(/T03:05:00Z[\s\S]*, 100\);/);
-    await using service = await startService(documentedProgram(atNight(program), adapt));
+    await using service = await startService(documentedProgram(atNight(program), onFreePorts));
     const [, before = '', after = ''] = readCodeBlocks(
       'docs/getting-started/quickstart.md',
       'console',

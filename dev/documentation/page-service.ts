@@ -16,6 +16,14 @@ export function documentedProgram(
   };
 }
 
+/** Uses free ports in place of 7001 to 7003 and 8001 to 8003. */
+export const onFreePorts = (program: string, { port, directory }: ServerPlacement): string =>
+  program
+    .replace(/\b([78])00([123])\b/g, (_, kind, number) =>
+      String(port + Number(number) - 1 + (kind === '8' ? 1000 : 0)),
+    )
+    .replace('data: `', `$&${directory}/`);
+
 /** Returns a page's code blocks in the given language. */
 export function readCodeBlocks(page: string, language: string): string[] {
   const blocks = codeBlocks(page, readText(page));

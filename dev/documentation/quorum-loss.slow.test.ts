@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../fixtures/real-world.ts';
-import { example, requestHTTP, startService, urlOf } from '../processes/cluster/http-service.ts';
+import { requestHTTP, startService, urlOf } from '../processes/cluster/http-service.ts';
 import { killChildren, runProgram } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { readCodeBlocks } from './page-service.ts';
+import { documentedProgram, onFreePorts, readCodeBlocks } from './page-service.ts';
 import { RUNBOOK, startRunbookNodes } from './runbook-nodes.ts';
 
 const QUORATE = 'dist/bundle/addons/cli/main.js';
@@ -37,27 +37,30 @@ it(`recovers replicas after losing two of three disks by following ${RUNBOOK}`, 
     readCodeBlocks(RUNBOOK, 'sh').find((text) => text.includes('quorate recover')) ?? '';
   const printed =
     readCodeBlocks(RUNBOOK, 'text').find((text) => text.includes('last entry')) ?? 'nothing';
-  await using service = await startService(example('examples/kv/server.js'));
-  const put = { method: 'PUT', body: 'kept' };
-  await requestHTTP(service, 'a', '/kv/one', put);
+  const [program = ''] = readCodeBlocks('docs/getting-started/quickstart.md', 'js');
+  await using service = await startService(documentedProgram(program, onFreePorts));
+  const data = join(service.directory, 'data');
+  const put = { method: 'PUT', body: '"kept"' };
+  await requestHTTP(service, 'a', '/one', put);
   await Promise.all(service.running().map((name) => service.stop(name)));
-  for (const name of ['b', 'c']) await rm(join(service.directory, name), { recursive: true });
+  for (const name of ['b', 'c']) await rm(join(data, name), { recursive: true });
   await service.start('b');
-  await waitFor('b to run', () => fetch(`${urlOf(service, 'b')}/status`));
+  // An empty body is rejected at once, whereas a valid request would wait for a leader.
+  await waitFor('b to run', () => fetch(urlOf(service, 'b'), { method: 'PUT', body: '' }));
   const here = command
     .trim()
     .replace('npx --no-install quorate', `node ${QUORATE}`)
-    .replace('./data', service.directory);
+    .replace('./data', data);
   const shown = withoutNumbers(await runInTerminal(here, 'c'));
   // The prompt and the input are redrawn several times.
   for (const line of withoutNumbers(printed).split('\n')) {
     expect(shown).toContain(line.replace(/: c$/, ''));
   }
   await service.start('a');
-  await requestHTTP(service, 'a', '/kv/two', put);
+  await requestHTTP(service, 'a', '/two', put);
   await service.start('c');
   for (const name of service.running())
-    expect(await requestHTTP(service, name, '/kv/one')).toContain('kept');
+    expect(await requestHTTP(service, name, '/one')).toContain('kept');
 });
 
 it(`recovers Raft nodes after losing two of three disks by following ${RUNBOOK}`, async () => {

@@ -22,14 +22,18 @@ import { readCodeBlocks } from './page-service.ts';
 /** Below the ports of the other tests that start services. */
 const FIRST_PORT = 3100;
 
-/** Prepares service "a". Returns its script and arguments, and the replica port if different. */
-type Service = (port: number, directory: string) => Promise<{ args: string[]; port?: number }>;
+/** Prepares a service. Returns its command line, and its replica port and ID if not `port` and "a". */
+type Service = (
+  port: number,
+  directory: string,
+) => Promise<{ args: string[]; port?: number; id?: string }>;
 
 const example =
-  (name: string): Service =>
+  (name: string, id = 'a'): Service =>
   async (port, directory) => ({
-    args: [`dist/examples/${name}/server.js`, 'a', String(port), directory],
-    port: name === 'browser' ? replicaPort('a', port) : port,
+    args: [`dist/examples/${name}/server.js`, id, String(port), directory],
+    port: name === 'browser' ? replicaPort(id, port) : port,
+    id,
   });
 
 /** Adapts a page's first `startReplica` example to run locally. */
@@ -77,7 +81,7 @@ const SERVICES: Record<string, Service> = {
   'examples/kubernetes': deployed,
   'docs/guides/discovery.md': page('docs/guides/discovery.md'),
   'docs/guides/browser.md': page('docs/guides/browser.md', 'ts'),
-  'examples/kv/server.ts': example('kv'),
+  'examples/kv/server.ts': example('kv', 'node1'),
   'examples/lock': example('lock'),
   'examples/cron': example('cron'),
   'examples/browser': example('browser'),
@@ -94,24 +98,24 @@ async function start(service: Service | undefined) {
   const directory = userDirectory(['ws']);
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
   const first = await findPorts(FIRST_PORT);
-  const { args, port = first } = await service(first, directory);
+  const { args, port = first, id = 'a' } = await service(first, directory);
   const [script = '', ...more] = args;
-  return { port, program: startProgram(script, more) };
+  return { port, id, program: startProgram(script, more) };
 }
 
 afterEach(killChildren);
 
 it.each(Object.keys(SERVICES))('exits with code 1 when the replica stops in %s', async (name) => {
-  const { port, program } = await start(SERVICES[name]);
+  const { port, id, program } = await start(SERVICES[name]);
   const layer = newMux(await newTCPStreamLayer('127.0.0.1:0', null)).layer(PROTOCOL_HEADER);
   const client = new RequestClient({ layer, clock: systemClock });
   onTestFinished(() => client.close().then(() => layer.close()));
   const address = `127.0.0.1:${port}`;
   const call = (kind: RequestKind, cluster: string, clusterID = '') =>
-    client.call(address, kind, [cluster, clusterID, 'a'], GENEROUS_MS);
+    client.call(address, kind, [cluster, clusterID, id], GENEROUS_MS);
   const { cluster, clusterID } = await waitFor('the replica', async () => {
     const rejection = await call(RequestKind.Hello, '').catch(String);
-    const [, cluster = ''] = /got a of cluster "(.+?)"/.exec(String(rejection)) ?? [];
+    const [, cluster = ''] = /got \w+ of cluster "(.+?)"/.exec(String(rejection)) ?? [];
     return { cluster, clusterID: Object(await call(RequestKind.Hello, cluster)).clusterID };
   });
   // The replica stops as if it had been removed, possibly before it responds.

@@ -5,13 +5,14 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { findPorts, NAMES } from '../../examples/kv/servers.ts';
+import { findPorts } from '../../examples/kv/servers.ts';
 import { readCodeBlocks } from '../documentation/page-service.ts';
 import { needs } from '../fixtures/needs.ts';
 import { temporaryDirectory } from '../fixtures/real-world.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { ROOT } from '../root.ts';
 
+const NAMES = ['a', 'b', 'c'];
 const FIRST_PORT = 18_301;
 const HTTP_PORTS = 1000;
 const WRITE_INTERVAL_MS = 20;

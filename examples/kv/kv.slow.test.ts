@@ -13,6 +13,7 @@ import {
 } from '../../dev/processes/cluster/http-service.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { killChildren, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
+import { NAMES } from './servers.ts';
 
 afterEach(killChildren);
 
@@ -21,23 +22,23 @@ describe('examples/kv', () => {
     const lines = readCodeBlocks('examples/README.md', 'sh').flatMap((text) =>
       text.trimEnd().split('\n'),
     );
-    for (const name of 'abc') expect(lines).toContain(`node dist/examples/kv/server.js ${name}`);
-    await using servers = await startService(example('examples/kv/server.js'));
+    for (const name of NAMES) expect(lines).toContain(`node dist/examples/kv/server.js ${name}`);
+    await using servers = await startService(example('examples/kv/server.js'), NAMES);
     const responses: string[] = [];
     for (const line of lines.filter((text) => text.startsWith('curl '))) {
       const { method, url, body } = parseCurl(line);
       const { port, pathname } = new URL(url);
-      const name = 'abc'[Number(port) - 8001] ?? '';
+      const name = NAMES[Number(port) - 8001] ?? '';
       responses.push(await requestHTTP(servers, name, pathname, { method, body }));
     }
     expect(responses.slice(0, 2)).toEqual(['hello', 'hello']);
-    const data = join(servers.directory, 'a');
+    const data = join(servers.directory, 'node1');
     const backup = runProgram('dist/bundle/addons/cli/main.js', ['backup', data, `${data}-backup`]);
     expect(await backup).toMatchObject({ code: 0 });
   });
 
   it('serves reads and writes on every server and rejects cross-site requests', async () => {
-    await using servers = await startService(example('examples/kv/server.js'));
+    await using servers = await startService(example('examples/kv/server.js'), NAMES);
     const send = async (name: string, path: string, init: RequestInit = {}) => {
       const response = await fetch(urlOf(servers, name) + path, init);
       return [response.status, await response.text()];
@@ -45,23 +46,29 @@ describe('examples/kv', () => {
     for (const name of servers.running()) await requestHTTP(servers, name, '/status');
     const json = { 'content-type': 'application/json' };
     const key = `/kv/${encodeURIComponent('ä/?#%')}`;
-    expect(await send('b', key, { method: 'PUT', body: 'x' })).toEqual([200, 'x']);
-    expect(await send('c', key)).toEqual([200, 'x']);
-    await send('a', '/kv', { method: 'POST', headers: json, body: '{"n":1,"list":[2]}' });
-    expect(await send('b', '/kv')).toEqual([200, '{"ä/?#%":"x","n":1,"list":[2]}']);
-    expect(await send('c', '/kv/list')).toEqual([200, '[2]']);
-    expect((await send('a', '/kv/list', { method: 'DELETE' }))[0]).toBe(200);
-    expect((await send('c', '/kv/list'))[0]).toBe(404);
-    expect((await send('a', '/kv', { method: 'POST', body: 'no object' }))[0]).toBe(400);
-    expect((await send('a', '/kv/n', { method: 'PUT', body: 'x'.repeat(2 ** 21) }))[0]).toBe(413);
+    expect(await send('node2', key, { method: 'PUT', body: 'x' })).toEqual([200, 'x']);
+    expect(await send('node3', key)).toEqual([200, 'x']);
+    await send('node1', '/kv', { method: 'POST', headers: json, body: '{"n":1,"list":[2]}' });
+    expect(await send('node2', '/kv')).toEqual([200, '{"ä/?#%":"x","n":1,"list":[2]}']);
+    expect(await send('node3', '/kv/list')).toEqual([200, '[2]']);
+    expect((await send('node1', '/kv/list', { method: 'DELETE' }))[0]).toBe(200);
+    expect((await send('node3', '/kv/list'))[0]).toBe(404);
+    expect((await send('node1', '/kv', { method: 'POST', body: 'no object' }))[0]).toBe(400);
+    expect((await send('node1', '/kv/n', { method: 'PUT', body: 'x'.repeat(2 ** 21) }))[0]).toBe(
+      413,
+    );
 
     /** `fetch` does not send these headers. */
     const statusOf = (method: string, headers: Record<string, string>) =>
       new Promise((resolve, reject) => {
-        const outgoing = request(`${urlOf(servers, 'a')}/kv/k`, { method, headers }, (response) => {
-          response.resume();
-          resolve(response.statusCode);
-        });
+        const outgoing = request(
+          `${urlOf(servers, 'node1')}/kv/k`,
+          { method, headers },
+          (response) => {
+            response.resume();
+            resolve(response.statusCode);
+          },
+        );
         outgoing.on('error', reject).end();
       });
     const foreign = { origin: 'http://evil.example' };

@@ -40,7 +40,7 @@ export class Load {
       this.#sent += batch.length;
       // Retry a failed batch on the next server. This is safe because the writes are idempotent.
       await retry(() =>
-        this.#servers.write(NAMES[server % NAMES.length] ?? 'a', batch).catch((error) => {
+        this.#servers.write(NAMES[server % NAMES.length] ?? 'node1', batch).catch((error) => {
           server += 1;
           throw error;
         }),

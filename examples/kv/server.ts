@@ -1,7 +1,7 @@
 /**
  * A key-value store replicated across three local servers.
  *
- * Usage: `node dist/examples/kv/server.js a|b|c [BASE_PORT] [DATA_DIRECTORY]`
+ * Usage: `node dist/examples/kv/server.js node1|node2|node3 [BASE_PORT] [DATA_DIRECTORY]`
  */
 import { join } from 'node:path';
 import { tuneGC } from 'quorate';
@@ -16,13 +16,17 @@ const records = replicatedMap<string, unknown>();
 const replica = await startReplica({
   cluster: 'kv',
   id,
-  peers: { a: `127.0.0.1:${port}`, b: `127.0.0.1:${port + 1}`, c: `127.0.0.1:${port + 2}` },
+  peers: {
+    node1: `127.0.0.1:${port}`,
+    node2: `127.0.0.1:${port + 1}`,
+    node3: `127.0.0.1:${port + 2}`,
+  },
   data: join(directory, id),
   machine: records,
 });
 
 const app = storeApp(replica, records);
-const httpPort = port + 1000 + ['a', 'b', 'c'].indexOf(id);
+const httpPort = port + 1000 + ['node1', 'node2', 'node3'].indexOf(id);
 await app.listen({ port: httpPort, host: '127.0.0.1' });
 console.log(`${id} listening on http://127.0.0.1:${httpPort}`);
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 /** The names of the servers. */
-export const NAMES = ['a', 'b', 'c'] as const;
+export const NAMES = ['node1', 'node2', 'node3'] as const;
 /** A server name. */
 export type Name = (typeof NAMES)[number];
 

@@ -13,6 +13,7 @@ import {
 } from '../../../dev/documentation/status-fixtures.ts';
 import { renderTerminalSVG, withEscapes } from '../../../dev/documentation/terminal-svg.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
+import type { DiagnosisInput } from '../../admin/diagnosis/status-responses.ts';
 import { formatJSON } from '../terminal/format.ts';
 import { statusLines } from './lines.ts';
 
@@ -30,12 +31,21 @@ const IMAGE_SCENARIOS: StatusOverrides[] = [
   { a: LEADERLESS, b: { ...NO_DATA, diskFreeBytes: 44e9 }, c: CONNECTION_REFUSED },
 ];
 
+/** Renames the fixture's servers a, b and c to node1, node2 and node3. */
+function withDemoNames({ healthChecks, ...rest }: DiagnosisInput): DiagnosisInput {
+  const json = JSON.stringify({ ...rest, healthChecks: [...healthChecks] });
+  const renamed = JSON.parse(
+    json.replaceAll(/"([abc])"/g, (_, id) => `"node${'abc'.indexOf(id) + 1}"`),
+  );
+  return { ...renamed, healthChecks: new Map(renamed.healthChecks) };
+}
+
 // Regenerate with `npx vitest run addons/cli/status/lines.test.ts -u`.
 it('matches the status image in the docs', async () => {
   const lines = IMAGE_SCENARIOS.flatMap((changes) => [
     '',
     '$ npx --no-install quorate status 10.0.0.1:7400',
-    ...statusLines(diagnoseCluster(clusterFixture(changes)), withEscapes),
+    ...statusLines(diagnoseCluster(withDemoNames(clusterFixture(changes))), withEscapes),
   ]);
   const image = renderTerminalSVG(lines.slice(1));
   await expect(image).toMatchFileSnapshot('../../../docs/images/status.svg');

@@ -1,6 +1,6 @@
 /** Runs the servers from an example or docs page as a {@link ProcessCluster}, for HTTP tests. */
 import process from 'node:process';
-import { findPorts, NAMES } from '../../../examples/kv/servers.ts';
+import { findPorts } from '../../../examples/kv/servers.ts';
 import { ProcessCluster } from './process-cluster.ts';
 import { waitFor } from './wait.ts';
 
@@ -28,14 +28,17 @@ export function example(script: string, ...more: readonly string[]): ArgsBuilder
   return ({ name, port, directory }) => [`dist/${script}`, name, String(port), directory, ...more];
 }
 
-/** Starts the servers a, b and c. */
-export async function startService(buildArgs: ArgsBuilder): Promise<ProcessCluster> {
+/** Starts three servers. */
+export async function startService(
+  buildArgs: ArgsBuilder,
+  names: readonly string[] = ['a', 'b', 'c'],
+): Promise<ProcessCluster> {
   // Tests run in parallel, so each Vitest worker searches its own port range.
   const { VITEST_POOL_ID: worker = '0' } = process.env;
   const start = 10 * Math.floor(Math.random() * 10);
   const port = await findPorts(FIRST_PORT + (Number(worker) % WORKERS) * PORTS_PER_WORKER + start);
   const cluster = await ProcessCluster.make([]);
-  for (const [at, name] of NAMES.entries()) {
+  for (const [at, name] of names.entries()) {
     const script = await buildArgs({ name, port, directory: cluster.directory });
     await cluster.add({ id: name, kind: 'ts', script }, `127.0.0.1:${port + at}`);
     await cluster.start(name);
