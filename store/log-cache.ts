@@ -20,9 +20,7 @@ import {
 import { type Meter, supportsMeter, type WithMeter } from '../raft/ports/metrics.ts';
 import { collectRange } from './arguments.ts';
 
-/**
- * Wraps an error in hashicorp/raft's message. Keeps the original code, because callers check it.
- */
+/** Wraps an error like hashicorp/raft. Keeps the original code, because callers check it. */
 function wrapStoreError(thrown: unknown): RaftError {
   const cause = asError(thrown);
   const code = cause instanceof RaftError ? cause.code : 'ERR_STORE_WRITE';
