@@ -29,6 +29,20 @@ const keepDocstrings: Rolldown.Plugin = {
     moduleDocstring(fileName) + code.replaceAll(/^( *)(.*\S) (?=\/\*\*\s)/gm, '$1$2\n$1'),
 };
 
+/**
+ * Inlining a constant can leave a bare `import './chunk.js'` behind. The chunks have no side
+ * effects, so esbuild would ignore that import, with a warning in every user's build.
+ */
+const dropBareImports: Rolldown.Plugin = {
+  name: 'drop-bare-imports',
+  // The minifier creates these imports, and it runs after `renderChunk`.
+  generateBundle(_, files) {
+    for (const file of Object.values(files)) {
+      if (file.type === 'chunk') file.code = file.code.replaceAll(/^import "\..*";\n/gm, '');
+    }
+  },
+};
+
 const common = {
   platform: 'neutral',
   target: 'es2023',
@@ -57,6 +71,7 @@ export default defineConfig([
       codegen: { removeWhitespace: false },
     },
     deps: { neverBundle: [/^node:/, '#pino', CLI_LIBRARIES], onlyBundle: ['modern-tar'] },
+    plugins: [dropBareImports],
     outputOptions: {
       chunkFileNames: 'chunks/[name]-[hash].js',
       paths: (id) => (CLI_LIBRARIES.test(id) ? './addons/cli/libraries.js' : id),

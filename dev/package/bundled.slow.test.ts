@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type BuildOptions, build } from 'esbuild';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { readText } from '../lint/source-tree.ts';
 import { ROOT } from '../root.ts';
 
 /** Exercises each feature that needs the package's files on disk, and prints the outcome. */
@@ -40,6 +41,24 @@ async function bundleAndRun(options: BuildOptions, ...flags: string[]): Promise<
   expect(result.status, result.stderr).toBe(0);
   return result.stdout.trim().split('\n');
 }
+
+it('bundles every entry point without warnings', async () => {
+  const { exports } = JSON.parse(readText('package.json'));
+  const entryPoints = Object.keys(exports).map((path) => path.replace('.', 'quorate'));
+  const { warnings } = await build({
+    absWorkingDir: cwd,
+    entryPoints,
+    bundle: true,
+    splitting: true,
+    platform: 'node',
+    format: 'esm',
+    external: ['lmdb', 'piscina', 'pino'],
+    outdir: 'out',
+    write: false,
+    logLevel: 'silent',
+  });
+  expect(warnings.map(({ text }) => text)).toEqual([]);
+});
 
 it('runs a bundled service when quorate is marked external', async () => {
   expect(await bundleAndRun({ external: ['quorate'] })).toEqual(['ok', 'ok', 'ok']);
