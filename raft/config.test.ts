@@ -140,7 +140,7 @@ describe('validateConfig', () => {
     [{ diskTimeout: Number.NaN }, 'diskTimeout must be a finite number, got NaN'],
     [{ electionTimeoutMax: '2s' }, 'electionTimeoutMax must be a finite number, got "2s"'],
     [{ commitTimeout: '50' }, 'commitTimeout must be a finite number, got "50"'],
-    [{ protocolVersion: undefined }, /protocolVersion must be a finite number, got undefined/],
+    [{ protocolVersion: undefined }, /config has no protocolVersion: use .*defaultConfig\(\)/],
     [{ trailingLogs: 1.5 }, 'trailingLogs must be a whole number >= 0, got 1.5'],
     [{ trailingLogs: -1 }, 'trailingLogs must be a whole number >= 0, got -1'],
     [{ snapshotThreshold: -1 }, 'snapshotThreshold must be a whole number >= 0, got -1'],

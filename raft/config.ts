@@ -333,6 +333,9 @@ const checkTypes = withCode('ERR_INVALID_CONFIG', (name, config) => {
   checkObject(name, 'an object like the result of defaultConfig()', config);
   const misspelled = findMisspelled(Object(config), CONFIG_KEYS);
   if (misspelled !== null) throw invalidConfig(`config has an unknown key ${misspelled}`);
+  if (Object(config).protocolVersion === undefined) {
+    throw invalidConfig('config has no protocolVersion: use { ...defaultConfig(), localID }');
+  }
   for (const [key, validate] of Object.entries(VALIDATORS)) validate(key, Object(config)[key]);
   const { clock, meter, random } = Object(config);
   checkClock(clock);
