@@ -65,7 +65,7 @@ function headlines(rows: readonly RowResult[]): string[] {
   return [
     `quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, and ${withWAL} that of hashicorp/raft with raft-wal, depending on the workload.`,
     ...compare(rows, /^recovery\/kill$/).map(
-      (each) => `Failover after a crash takes ${versus(each, 'ms')}.`,
+      (each) => `Failover after a process crash takes ${versus(each, 'ms')}.`,
     ),
     ...compare(rows, /^service\//).map(
       (each) => `A service with a million records has a p99 latency of ${versus(each, 'ms')}.`,
