@@ -50,6 +50,8 @@ function createJestContext(): object {
   const context = createContext();
   const inner = runInContext('globalThis', context);
   for (const name of Object.getOwnPropertyNames(globalThis)) {
+    // Node.js 25 and later print a warning when this global is read.
+    if (name === 'localStorage') continue;
     const isShared = !(name in inner) || name === 'Uint8Array' || name === 'ArrayBuffer';
     if (isShared) inner[name] = Reflect.get(globalThis, name);
   }

@@ -1,4 +1,5 @@
 import net from 'node:net';
+import process from 'node:process';
 import tls from 'node:tls';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
@@ -410,9 +411,12 @@ it('rejects an untrusted server even with NODE_TLS_REJECT_UNAUTHORIZED=0', async
   const server = await newLayer(await untrustedCA.member());
   const caller = await newLayer();
   vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0');
+  // Node.js warns about the variable, which would look like a problem in the output of `npm test`.
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   try {
     await expect(caller.dial(server.addr(), GENEROUS_MS)).rejects.toThrow(/certificate/);
   } finally {
+    emitWarning.mockRestore();
     vi.unstubAllEnvs();
   }
 });

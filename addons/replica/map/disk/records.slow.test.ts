@@ -4,6 +4,7 @@ import { type Corruption, writeCorruptLMDB } from '../../../../dev/fixtures/stor
 import { openLMDBFile } from '../../../../store/lmdb/lmdb-environment.ts';
 import { checksumOf, Records } from './records.ts';
 
+// LMDB prints "excess cursor stack error" for the cycle, so this test is not part of `npm test`.
 it.each<Corruption>(['cycle', 'shared leaf'])(
   'fails a range scan and reports corruption if the file has a %s',
   async (corruption) => {
