@@ -20,7 +20,7 @@ import { addGuides, type Guide } from './guides.ts';
 import { anchorRows, linkCitations, linkNames } from './links.ts';
 import { extendMarkdown } from './markdown.ts';
 import { mergeRaftNode } from './raft-node.ts';
-import { extendSearch, namedRows, sections } from './search.ts';
+import { extendSearch, namedRows, preferWholeWords, sections } from './search.ts';
 
 /** The playground's path within the site. */
 export const PLAYGROUND = 'playground.html';
@@ -98,6 +98,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
     if (renderer.router) targets = linkTargets(project, guides, renderer.router);
   });
   renderer.on(IndexEvent.PREPARE_INDEX, (index) => extendSearch(index, guides, goNames, urls));
+  renderer.on(RendererEvent.END, (site) => preferWholeWords(site.outputDirectory), AFTER_TYPEDOC);
   renderer.hooks.on('sidebar.begin', (context) => links(context, SHORTCUTS));
   renderer.hooks.on('content.begin', (context) => {
     const isPlaygroundGuide = context.page.url === 'docs/getting-started/playground.html';

@@ -1,3 +1,5 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { DocumentReflection, type IndexEvent, type RouterTarget, Slugger } from 'typedoc';
 import { KEYWORDS } from './contents.ts';
 import type { GoNames } from './go-names.ts';
@@ -88,4 +90,21 @@ export function extendSearch(
       });
     }
   }
+}
+
+/**
+ * Ranks whole words above parts of words. TypeDoc searches for `*word*`, so "disk full" would find
+ * "Diskless workers" first. It has no option for the query, so this edits the site's copy of its
+ * script.
+ */
+export function preferWholeWords(siteDirectory: string): void {
+  const path = join(siteDirectory, 'assets/main.js');
+  const script = readFileSync(path, 'utf8');
+  // Only plain words are boosted, because punctuation has a meaning in lunr's query syntax.
+  const edited = script.replace(
+    /`\*\$\{(\w+)\}\*`/,
+    (substring, word: string) => `(/^\\w+$/.test(${word}) ? ${word} + '^10 ' : '') + ${substring}`,
+  );
+  if (edited === script) throw new Error(`cannot find the search query in ${path}`);
+  writeFileSync(path, edited);
 }
