@@ -69,7 +69,8 @@ export function largeStateRunner(
     // The first checkpoint syncs the whole database, a later one only what has changed.
     await ask(replica, { kind: 'snapshot' });
     return async () => {
-      await ask(replica, { kind: 'fill', keys, step: Math.floor(keys / CHANGED_KEYS), bytes });
+      const step = Math.max(1, Math.floor(keys / CHANGED_KEYS));
+      await ask(replica, { kind: 'fill', keys, step, bytes });
       const snapshotMs = numberField(await ask(replica, { kind: 'snapshot' }), 'snapshotMs');
       await replica.kill();
       replica = await cluster.start('a', [String(keys)]);
