@@ -164,10 +164,12 @@ it.each(['reference/errors', 'reference/benchmarks', 'migration/differences-from
     await page.setViewport({ width: 375, height: 667 });
     onTestFinished(() => page.setViewport(null));
     await page.goto(`${siteURL}/docs/${guide}.html`);
+    // Unlike Chromium, Firefox does not substitute attr() in a computed style.
     const tables = await page.evaluate(`[...document.querySelectorAll('table')].map((table) => ({
       scrolls: table.scrollWidth > table.clientWidth,
       heading: table.querySelector('th + th').textContent,
-      label: getComputedStyle(table.querySelector('td + td'), '::before').content,
+      label: getComputedStyle(table.querySelector('td + td'), '::before').content
+        .replace('attr(data-label)', table.querySelector('td + td').dataset.label),
     })).map(({ scrolls, heading, label }) => !scrolls && label.includes(heading))`);
     expect(tables).toContain(true);
     expect(tables).not.toContain(false);
