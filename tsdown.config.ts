@@ -31,7 +31,7 @@ const keepDocstrings: Rolldown.Plugin = {
 
 /**
  * Inlining a constant can leave a bare `import './chunk.js'` behind. The chunks have no side
- * effects, so esbuild would ignore that import, with a warning in every user's build.
+ * effects, so esbuild ignores that import, and warns about it if the package is a linked copy.
  */
 const dropBareImports: Rolldown.Plugin = {
   name: 'drop-bare-imports',
