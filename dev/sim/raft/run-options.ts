@@ -27,7 +27,10 @@ export interface SimulationOptions {
   readonly durableShare?: number;
   /** Fraction of processes with a snapshot builder. Default: as for `durableShare`. */
   readonly builderShare?: number;
-  /** Schedules scripted events. Called after setup, before the run starts. */
+  /**
+   * Schedules scripted events. Called after setup, before the run starts. Schedule faults with
+   * `cluster.later`, so that none occurs while the run checks that the cluster recovers.
+   */
   readonly script?: (cluster: SupervisedCluster, random: Random) => void;
   /** Number of trailing trace lines to keep; 0 disables tracing, which is faster. Default 200. */
   readonly traceLines?: number;

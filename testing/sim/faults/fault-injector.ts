@@ -56,7 +56,6 @@ export class FaultInjector {
   readonly #wanted: ReadonlySet<number> | null;
   readonly #faultNumbers: number[] = [];
   #number = 0;
-  #stopped = false;
 
   /**
    * @param maxPauseMs the maximum interval between faults
@@ -96,11 +95,11 @@ export class FaultInjector {
     if (this.#kinds.length > 0) this.#next();
     // Send these requests early, while new servers still have empty logs.
     if (this.#kinds.includes('non-member'))
-      this.#later(20, () => sendForeignRequests(this.#cluster));
+      this.#cluster.later(20, () => sendForeignRequests(this.#cluster));
   }
 
   #next(): void {
-    this.#later(randomInteger(this.#schedule, 1, this.#maxPauseMs), () => {
+    this.#cluster.later(randomInteger(this.#schedule, 1, this.#maxPauseMs), () => {
       this.#number += 1;
       const random = seededRandom(randomInteger(this.#schedule, 0, 2 ** 31));
       const kind = oneOf(random, this.#kinds);
@@ -114,7 +113,7 @@ export class FaultInjector {
 
   /** Clears all faults, restarts crashed or hung servers, and heals partitions. */
   stop(): void {
-    this.#stopped = true;
+    this.#cluster.endFaults();
     const { network, write, profile } = this.#cluster.world;
     write?.('--', FAULTS_END);
     network.heal();
@@ -132,12 +131,6 @@ export class FaultInjector {
       if (node.disks.some(({ isHanging }) => isHanging)) node.crash('kill');
       node.start();
     }
-  }
-
-  #later(delayMs: number, act: () => void): void {
-    this.#cluster.world.scheduler.schedule(delayMs, () => {
-      if (!this.#stopped) act();
-    });
   }
 
   #begin(planned: PlannedFault): void {
@@ -160,7 +153,7 @@ export class FaultInjector {
     const wait = (many: number, rest: number): void => {
       this.#triggers.wait(awaited, many, (trigger) => {
         const target = this.#involvedTarget(trigger, random);
-        this.#later(drawDelay(random), () => {
+        this.#cluster.later(drawDelay(random), () => {
           this.#inject(planned, target, ` after ${awaited} of ${trigger.node.id}`);
           this.#count(awaited);
         });
@@ -176,13 +169,13 @@ export class FaultInjector {
     const message = oneOf(random, this.#triggers.messages);
     const event = oneOf(random, this.#triggers.events);
     this.#triggers.wait(message, 1, ({ node, other }) => {
-      if (other === null || this.#stopped) return;
+      if (other === null || this.#cluster.faultsHaveEnded) return;
       const release = network.holdNext(node.address, other.address);
       const what = `fault ${number}: ${message} from ${node.id} to ${other.id}`;
       write?.('--', `${what} waits for ${event}`);
       this.#count('late-message');
       this.#triggers.wait(event, 1, () => {
-        this.#later(drawDelay(random), () => {
+        this.#cluster.later(drawDelay(random), () => {
           write?.('--', `${what} goes on`);
           release();
         });
@@ -193,7 +186,7 @@ export class FaultInjector {
   #inject({ number, kind, random }: PlannedFault, target: FaultTarget | null, why: string): void {
     if (target === null) return;
     const durationMs = randomInteger(random, 5, this.#maxFaultMs);
-    const later = this.#later.bind(this);
+    const later = this.#cluster.later.bind(this.#cluster);
     if (!injectFault(kind, { ...target, cluster: this.#cluster, random, durationMs, later }))
       return;
     const name = typeof kind === 'string' ? kind : kind.name;

@@ -31,6 +31,7 @@ export class SupervisedCluster<R extends RunningProgram = RunningProgram> {
   readonly #stored = new Map<ServerID, number>();
   /** Set during teardown, when stopped nodes are no longer restarted. */
   #closing = false;
+  #faultsHaveEnded = false;
 
   /** @param program the program that each node runs */
   constructor(world: World, program: Program<R>) {
@@ -42,6 +43,23 @@ export class SupervisedCluster<R extends RunningProgram = RunningProgram> {
   /** All servers, including those that are down. */
   get nodes(): readonly SimNode<R>[] {
     return this.#nodes;
+  }
+
+  /** True once the fault phase is over. From then on, the cluster is expected to recover. */
+  get faultsHaveEnded(): boolean {
+    return this.#faultsHaveEnded;
+  }
+
+  /** Schedules a callback, which is skipped if the fault phase is over by then. */
+  later(delayMs: number, act: () => void): void {
+    this.world.scheduler.schedule(delayMs, () => {
+      if (!this.#faultsHaveEnded) act();
+    });
+  }
+
+  /** Ends the fault phase, which cancels every callback that was scheduled with `later`. */
+  endFaults(): void {
+    this.#faultsHaveEnded = true;
   }
 
   /** Adds a server with an empty disk, without starting it. */

@@ -19,9 +19,9 @@ function withLeader(cluster: SupervisedCluster, act: (leader: SimNode) => void):
     const leader = cluster.newestLeader();
     const term = checker.facts.committedIn(leader?.raft?.commitIndex() ?? 0);
     if (leader?.raft?.currentTerm() === term) act(leader);
-    else if (scheduler.nowMs < 2 * START_MS) scheduler.schedule(10, poll);
+    else if (scheduler.nowMs < 2 * START_MS) cluster.later(10, poll);
   };
-  scheduler.schedule(START_MS, poll);
+  cluster.later(START_MS, poll);
 }
 
 /** Calls `act` as soon as `node` blocks, unless it crashes or never does. */
@@ -30,7 +30,7 @@ function whenBlocked(cluster: SupervisedCluster, { process }: SimNode, act: () =
   const poll = (): void => {
     if (process?.isAlive !== true) return;
     if (process.isPaused) act();
-    else if (scheduler.nowMs < 4 * START_MS) scheduler.schedule(1, poll);
+    else if (scheduler.nowMs < 4 * START_MS) cluster.later(1, poll);
   };
   poll();
 }
@@ -60,7 +60,7 @@ export function restoreWithoutFaults(cluster: SupervisedCluster): void {
  * follower campaigns, but must not disturb the restore.
  */
 export function restoreUnannounced(cluster: SupervisedCluster, random: Random): void {
-  const { network, scheduler } = cluster.world;
+  const { network } = cluster.world;
   withLeader(cluster, (leader) => {
     const follower = oneOf(
       random,
@@ -71,7 +71,7 @@ export function restoreUnannounced(cluster: SupervisedCluster, random: Random): 
     else follower.crash('kill');
     requireRestore(cluster, leader);
     whenBlocked(cluster, leader, () => {
-      scheduler.schedule(randomInteger(random, 1, 200), () => {
+      cluster.later(randomInteger(random, 1, 200), () => {
         network.heal();
         follower.start();
       });
@@ -81,12 +81,12 @@ export function restoreUnannounced(cluster: SupervisedCluster, random: Random): 
 
 /** Crashes or partitions a server, for less or more time than the followers are willing to wait. */
 function interrupt(cluster: SupervisedCluster, node: SimNode, random: Random): void {
-  const { network, scheduler, profile } = cluster.world;
+  const { network, profile } = cluster.world;
   const durationMs = randomInteger(random, 1, 1.5 * profile.restoreGraceMs);
   const fault = oneOf(random, ['kill', 'power-loss', 'isolate', 'isolate'] as const);
   if (fault === 'isolate') {
     isolate(cluster, node);
-    scheduler.schedule(durationMs, () => network.heal());
+    cluster.later(durationMs, () => network.heal());
   } else cluster.crash(node, fault, durationMs);
 }
 
@@ -106,11 +106,11 @@ export function interruptBlockedLeader(cluster: SupervisedCluster, random: Rando
   withLeader(cluster, (leader) => {
     restoreThrough(cluster, leader, 1, (index) => {
       const leftMs = INTERRUPTED_RESTORE_RUN_MS - scheduler.nowMs;
-      scheduler.schedule(leftMs - 1, () => requireAgreement(index));
+      cluster.later(leftMs - 1, () => requireAgreement(index));
     });
     whenBlocked(cluster, leader, () => {
       const delayMs = random.next() * profile.restoreBlockMs;
-      scheduler.schedule(delayMs, () => interrupt(cluster, leader, random));
+      cluster.later(delayMs, () => interrupt(cluster, leader, random));
     });
   });
 }
@@ -120,16 +120,16 @@ export function interruptBlockedLeader(cluster: SupervisedCluster, random: Rando
  * any server and at any stage, including while the followers are blocked.
  */
 export function retryBlockingRestores(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, profile } = cluster.world;
+  const { profile } = cluster.world;
   for (const number of [1, 2, 3]) {
-    scheduler.schedule(START_MS + (number - 1) * profile.restoreGraceMs, () => {
+    cluster.later(START_MS + (number - 1) * profile.restoreGraceMs, () => {
       const leader = cluster.newestLeader();
       if (leader === undefined) return;
       restoreThrough(cluster, leader, number);
       const victim = oneOf(random, [leader, ...cluster.nodes]);
       if (victim === undefined || number === 3) return;
       const delayMs = random.next() * 3 * profile.restoreBlockMs;
-      scheduler.schedule(delayMs, () => interrupt(cluster, victim, random));
+      cluster.later(delayMs, () => interrupt(cluster, victim, random));
     });
   }
 }

@@ -12,7 +12,7 @@ export const WIPE_RUN_MS = 4000;
 function rollBackDisk(cluster: SupervisedCluster, node: SimNode, image: DiskImage): void {
   node.crash('kill');
   node.disk.rollBack(image);
-  cluster.world.scheduler.schedule(1, () => node.start());
+  cluster.later(1, () => node.start());
 }
 
 /**
@@ -36,9 +36,9 @@ export function rollBackLeader(cluster: SupervisedCluster, _random: Random): voi
     const isLate = scheduler.nowMs > 500 && ends.size === 1;
     if (isLate && leader !== undefined && image?.snapshotIndex === 0)
       rollBackDisk(cluster, leader, image);
-    else if (scheduler.nowMs < 1500) scheduler.schedule(1, watch);
+    else if (scheduler.nowMs < 1500) cluster.later(1, watch);
   };
-  scheduler.schedule(1, watch);
+  cluster.later(1, watch);
 }
 
 /**
@@ -48,7 +48,7 @@ export function rollBackLeader(cluster: SupervisedCluster, _random: Random): voi
  */
 export function loseAcknowledgedEntries(cluster: SupervisedCluster, random: Random): void {
   const { scheduler } = cluster.world;
-  scheduler.schedule(700, () => {
+  cluster.later(700, () => {
     const leader = cluster.newestLeader();
     const [rolledBack, third, ...slow] = cluster.nodes.filter((node) => node !== leader);
     if (leader === undefined || rolledBack === undefined || third === undefined) return;
@@ -56,16 +56,16 @@ export function loseAcknowledgedEntries(cluster: SupervisedCluster, random: Rand
     third.disk.speed = { minSyncMs: 400, maxSyncMs: 400 };
     for (const { disk } of slow) disk.speed = { minSyncMs: 1200, maxSyncMs: 1200 };
     flood(leader, 5, 'new');
-    scheduler.schedule(randomInteger(random, 20, 40), () => {
+    cluster.later(randomInteger(random, 20, 40), () => {
       // If a third disk had one of the entries, an in-flight response would commit it.
       if ([third, ...slow].some(({ disk }) => disk.durable.lastIndex > image.lastIndex)) return;
       rollBackDisk(cluster, rolledBack, image);
       // Wait for startup, which writes to disk: the follower must report its loss to the leader.
       const slowDown = (): void => {
         if (rolledBack.raft !== null) rolledBack.disk.speed = { minSyncMs: 1200, maxSyncMs: 1200 };
-        else if (scheduler.nowMs < 1000) scheduler.schedule(1, slowDown);
+        else if (scheduler.nowMs < 1000) cluster.later(1, slowDown);
       };
-      scheduler.schedule(15, slowDown);
+      cluster.later(15, slowDown);
     });
   });
 }
@@ -75,18 +75,18 @@ export function loseAcknowledgedEntries(cluster: SupervisedCluster, random: Rand
  * server is partitioned once it has recovered only the log prefix in which it was the sole member.
  */
 export function wipeInitialVoter(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network } = cluster.world;
+  const { network } = cluster.world;
   const [initialVoter, ...others] = cluster.nodes;
   if (initialVoter === undefined) return;
   others.forEach(({ id, address }, at) => {
-    scheduler.schedule(800 + 200 * at, () => {
+    cluster.later(800 + 200 * at, () => {
       const { process, raft } = initialVoter;
       process?.deliver(0, () => raft?.addVoter(id, address, 0, 0));
     });
   });
   const watch = (): void => {
     const { lastIndex } = initialVoter.disk.durable;
-    if (lastIndex === 0) scheduler.schedule(1, watch);
+    if (lastIndex === 0) cluster.later(1, watch);
     else {
       for (const { address } of others) {
         network.cut(initialVoter.address, address);
@@ -94,9 +94,9 @@ export function wipeInitialVoter(cluster: SupervisedCluster, random: Random): vo
       }
       if (random.next() < 0.5) cluster.crash(initialVoter, 'kill', 1);
       for (const atMs of [400, 500, 600]) {
-        scheduler.schedule(atMs, () => flood(initialVoter, 5, `alone${atMs}`));
+        cluster.later(atMs, () => flood(initialVoter, 5, `alone${atMs}`));
       }
-      scheduler.schedule(800, () => network.heal());
+      cluster.later(800, () => network.heal());
     }
   };
   const wipe = (): void => {
@@ -106,13 +106,12 @@ export function wipeInitialVoter(cluster: SupervisedCluster, random: Random): vo
       raft?.getConfiguration().configuration().servers.length === cluster.nodes.length &&
       disk.durable.lastIndex >= lastIndex;
     if (!others.every(hasAll)) {
-      // No fault may occur after the load phase, when the run checks liveness and shuts down.
-      if (scheduler.nowMs + 10 < WIPE_RUN_MS) scheduler.schedule(10, wipe);
+      cluster.later(10, wipe);
       return;
     }
     initialVoter.wipe('kill');
     initialVoter.start(raftProgram());
     watch();
   };
-  scheduler.schedule(1400, wipe);
+  cluster.later(1400, wipe);
 }

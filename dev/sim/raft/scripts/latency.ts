@@ -4,10 +4,11 @@ import { HEALTHY_NETWORK } from '../../../../testing/sim/network/conditions.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
 /** Sets a round-trip time of 40% to 90% of the leader lease, with a little jitter. */
-function addLatency({ world }: SupervisedCluster, random: Random): void {
+function addLatency(cluster: SupervisedCluster, random: Random): void {
+  const { world } = cluster;
   const maxDelayMs = ((0.4 + 0.5 * random.next()) * world.profile.leaseTimeoutMs) / 2;
   const conditions = { ...HEALTHY_NETWORK, minDelayMs: 0.9 * maxDelayMs, maxDelayMs };
-  world.scheduler.schedule(0, () => {
+  cluster.later(0, () => {
     world.network.conditions = conditions;
   });
 }

@@ -12,10 +12,9 @@ import { runOnLeader } from './run-on-leader.ts';
  * or while the configuration that adds the other is uncommitted.
  */
 export function joinTogether(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler } = cluster.world;
   const spares = cluster.nodes.slice(-2);
   const request = (atMs: number, act: (raft: RaftNode, spare: SimNode) => void): void => {
-    scheduler.schedule(atMs, () => {
+    cluster.later(atMs, () => {
       runOnLeader(cluster, random, (raft) => {
         for (const spare of spares) act(raft, spare);
       });
@@ -32,7 +31,7 @@ export function joinTogether(cluster: SupervisedCluster, random: Random): void {
  * times.
  */
 export function orphanChanges(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network } = cluster.world;
+  const { network } = cluster.world;
   const isolateLeader = (): void => {
     const leader = cluster.someLeader(random);
     const other = cluster.nodes.find((node) => node !== leader);
@@ -42,9 +41,9 @@ export function orphanChanges(cluster: SupervisedCluster, random: Random): void 
       0,
       () => void leader.raft?.demoteVoter(other.id, 0, { unchecked: true }),
     );
-    scheduler.schedule(400, () => network.heal());
+    cluster.later(400, () => network.heal());
   };
-  for (const atMs of [500, 1000, 1500]) scheduler.schedule(atMs, isolateLeader);
+  for (const atMs of [500, 1000, 1500]) cluster.later(atMs, isolateLeader);
 }
 
 /**
@@ -53,10 +52,10 @@ export function orphanChanges(cluster: SupervisedCluster, random: Random): void 
  * receives the next entries.
  */
 export function promoteAfterLoss(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network } = cluster.world;
+  const { network } = cluster.world;
   const when = (condition: () => boolean, act: () => void): void => {
     if (condition()) act();
-    else scheduler.schedule(1, () => when(condition, act));
+    else cluster.later(1, () => when(condition, act));
   };
   const request = (node: SimNode | undefined, act: (raft: RaftNode) => void): void =>
     void node?.process?.deliver(0, () => node.raft && act(node.raft));
@@ -92,12 +91,12 @@ export function promoteAfterLoss(cluster: SupervisedCluster, random: Random): vo
       },
     );
   };
-  scheduler.schedule(500, () => {
+  cluster.later(500, () => {
     const leader = cluster.someLeader(random);
     const spare = cluster.nodes.at(-1);
     if (leader === undefined || spare === undefined) return;
     request(leader, (raft) => raft.addNonvoter(spare.id, spare.address));
-    scheduler.schedule(300, () => begin(leader, spare));
+    cluster.later(300, () => begin(leader, spare));
   });
 }
 
@@ -106,16 +105,16 @@ export function promoteAfterLoss(cluster: SupervisedCluster, random: Random): vo
  * voter is often unreachable at first, and the leader often crashes around the write of the change.
  */
 export function joinUnchecked(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network, checker } = cluster.world;
+  const { network, checker } = cluster.world;
   const add = async (leader: SimNode, raft: RaftNode, joiner: SimNode): Promise<void> => {
     const { id, address } = joiner;
     if (random.next() < 0.7) {
       isolate(cluster, joiner);
-      scheduler.schedule(randomInteger(random, 10, 200), () => network.heal());
+      cluster.later(randomInteger(random, 10, 200), () => network.heal());
     }
     if (random.next() < 0.3) {
       const kind = random.next() < 0.5 ? 'kill' : 'power-loss';
-      scheduler.schedule(random.next() * 5, () => cluster.crash(leader, kind, 20));
+      cluster.later(random.next() * 5, () => cluster.crash(leader, kind, 20));
     }
     checker.facts.uncheckedVoters.add(id);
     const future = raft.addVoter(id, address, 0, { unchecked: true });
@@ -133,7 +132,7 @@ export function joinUnchecked(cluster: SupervisedCluster, random: Random): void 
     else raft.demoteVoter(target.id, 0, { unchecked: true });
   };
   for (let atMs = 300; atMs < 1700; atMs += randomInteger(random, 20, 150)) {
-    scheduler.schedule(atMs, () => {
+    cluster.later(atMs, () => {
       const leader = cluster.someLeader(random);
       leader?.process?.deliver(0, () => leader.raft && change(leader, leader.raft));
     });

@@ -8,8 +8,8 @@ import { runOnLeader } from './run-on-leader.ts';
 
 /** Delays the leader's messages, most of them beyond its lease, without dropping any. */
 export function slowDownTheLeader(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network } = cluster.world;
-  scheduler.schedule(600, () => {
+  const { network } = cluster.world;
+  cluster.later(600, () => {
     const leader = cluster.someLeader(random);
     if (leader === undefined) return;
     for (const { address } of cluster.nodes) network.slowDown(leader.address, address, 100);
@@ -22,8 +22,8 @@ export function slowDownTheLeader(cluster: SupervisedCluster, random: Random): v
  * replies arrive, about entries that the follower no longer has.
  */
 export function deliverStaleResponses(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network } = cluster.world;
-  scheduler.schedule(600, () => {
+  const { network } = cluster.world;
+  cluster.later(600, () => {
     const leader = cluster.someLeader(random);
     if (leader === undefined) return;
     const [partner, ...others] = cluster.nodes.filter((node) => node !== leader);
@@ -32,22 +32,22 @@ export function deliverStaleResponses(cluster: SupervisedCluster, random: Random
     network.reset(leader.address);
     network.stall(partner.address, leader.address, 520);
     flood(leader, 40, 'orphan');
-    scheduler.schedule(320, () => network.heal());
-    scheduler.schedule(400, () => {
+    cluster.later(320, () => network.heal());
+    cluster.later(400, () => {
       const currentLeader = cluster.someLeader(random);
       const { id, address } = leader;
       currentLeader?.process?.deliver(0, () =>
         currentLeader.raft?.leadershipTransferToServer(id, address),
       );
     });
-    scheduler.schedule(480, () => {
+    cluster.later(480, () => {
       for (const unreachable of cluster.nodes) {
         if (unreachable !== leader && unreachable !== others[0])
           network.cut(leader.address, unreachable.address);
       }
       flood(leader, 60, 'fresh');
     });
-    scheduler.schedule(900, () => network.heal());
+    cluster.later(900, () => network.heal());
   });
 }
 
@@ -61,16 +61,16 @@ export function pauseDuringElections(cluster: SupervisedCluster, random: Random)
   const ask = (act: (raft: RaftNode) => void): void => runOnLeader(cluster, random, act);
   if (spare === undefined) return;
   const { id, address } = spare;
-  scheduler.schedule(500, () => ask((raft) => raft.addNonvoter(id, address)));
+  cluster.later(500, () => ask((raft) => raft.addNonvoter(id, address)));
   for (let atMs = 700; atMs < 1900; atMs += 200) {
-    scheduler.schedule(atMs, () => {
+    cluster.later(atMs, () => {
       const write = (): void => ask((raft) => raft.apply(utf8(`asleep${scheduler.nowMs}=1`)));
       if (random.next() < 0.5) spare.process?.pause();
       else spare.disk.speed = { minSyncMs: 60, maxSyncMs: 80 };
       write();
-      scheduler.schedule(5, write);
-      scheduler.schedule(10, () => ask((raft) => raft.leadershipTransfer()));
-      scheduler.schedule(50, () => {
+      cluster.later(5, write);
+      cluster.later(10, () => ask((raft) => raft.leadershipTransfer()));
+      cluster.later(50, () => {
         spare.process?.resume();
         spare.disk.speed = cluster.world.profile.diskSpeed;
       });
@@ -80,10 +80,9 @@ export function pauseDuringElections(cluster: SupervisedCluster, random: Random)
 
 /** Writes different commands simultaneously to two clusters in the same process. */
 export function writeToNeighbours(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler } = cluster.world;
   const { neighbours } = cluster;
   for (let atMs = 700; atMs < 1900; atMs += 50) {
-    scheduler.schedule(atMs, () => {
+    cluster.later(atMs, () => {
       for (const group of [cluster.nodes, neighbours]) {
         const leaders = group.filter(({ isLeader }) => isLeader);
         const leader = oneOf(random, leaders);

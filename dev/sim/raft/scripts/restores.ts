@@ -45,21 +45,21 @@ export function restoreThenIsolate(cluster: SupervisedCluster, random: Random): 
   const { scheduler, network } = cluster.world;
   const when = (condition: () => boolean, act: () => void): void => {
     if (condition()) act();
-    else if (scheduler.nowMs < 2300) scheduler.schedule(0.5, () => when(condition, act));
+    else if (scheduler.nowMs < 2300) cluster.later(0.5, () => when(condition, act));
   };
   const partitionLeader = (leader: SimNode, index: number, isFirst: boolean): void => {
     const hasMajoritySnapshot = (): boolean => leader.disk.visible.snapshotIndex !== index;
     isolate(cluster, leader);
-    scheduler.schedule(400, () => {
+    cluster.later(400, () => {
       network.heal();
       when(hasMajoritySnapshot, () => {
         const delayMs = isFirst ? randomInteger(random, 20, 150) : 0;
-        scheduler.schedule(delayMs, () => cluster.crash(leader, 'kill', 1));
+        cluster.later(delayMs, () => cluster.crash(leader, 'kill', 1));
       });
     });
   };
   for (const number of [1, 2]) {
-    scheduler.schedule(1000 * number - 500, () => {
+    cluster.later(1000 * number - 500, () => {
       const leader = cluster.someLeader(random);
       if (leader === undefined) return;
       restoreThrough(cluster, leader, number, (index) => {
@@ -78,7 +78,7 @@ export function restoreThenIsolate(cluster: SupervisedCluster, random: Random): 
  * that the next leader may not know the commit index.
  */
 export function restoreThenIsolateTwoLeaders(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network } = cluster.world;
+  const { network } = cluster.world;
   const partitionLeader = (leader: SimNode, index: number, isLast: boolean): void => {
     if (leader.fsm?.state.index === index) {
       network.heal();
@@ -87,11 +87,11 @@ export function restoreThenIsolateTwoLeaders(cluster: SupervisedCluster, random:
         for (const node of cluster.nodes) if (node !== leader) cluster.crash(node, 'kill', 1);
       }
     } else if (leader.isLeader) {
-      scheduler.schedule(0.5, () => partitionLeader(leader, index, isLast));
+      cluster.later(0.5, () => partitionLeader(leader, index, isLast));
     }
   };
   for (const number of [1, 2]) {
-    scheduler.schedule(700 * number - 200, () => {
+    cluster.later(700 * number - 200, () => {
       const leader = cluster.someLeader(random);
       if (leader === undefined) return;
       restoreThrough(cluster, leader, number, (index) =>
@@ -99,7 +99,7 @@ export function restoreThenIsolateTwoLeaders(cluster: SupervisedCluster, random:
       );
     });
   }
-  scheduler.schedule(1700, () => network.heal());
+  cluster.later(1700, () => network.heal());
 }
 
 /**
@@ -107,18 +107,18 @@ export function restoreThenIsolateTwoLeaders(cluster: SupervisedCluster, random:
  * follower installs a snapshot that is never committed, while the majority continues without it.
  */
 export function restoreOnMinority(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network } = cluster.world;
+  const { network } = cluster.world;
   const partitionLeader = (leader: SimNode, index: number): void => {
     if (leader.fsm?.state.index === index) {
       partition(cluster, [leader, ...cluster.nodes.filter((node) => node !== leader).slice(0, 1)]);
-    } else if (leader.isLeader) scheduler.schedule(0.5, () => partitionLeader(leader, index));
+    } else if (leader.isLeader) cluster.later(0.5, () => partitionLeader(leader, index));
   };
-  scheduler.schedule(600, () => {
+  cluster.later(600, () => {
     const leader = cluster.someLeader(random);
     if (leader !== undefined)
       restoreThrough(cluster, leader, 1, (index) => partitionLeader(leader, index));
   });
-  scheduler.schedule(1400, () => network.heal());
+  cluster.later(1400, () => network.heal());
 }
 
 /**
@@ -126,16 +126,16 @@ export function restoreOnMinority(cluster: SupervisedCluster, random: Random): v
  * have slow disks, so their snapshot data stays buffered while the others receive entries.
  */
 export function restoreOften(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, profile } = cluster.world;
-  scheduler.schedule(490, () => {
+  const { profile } = cluster.world;
+  cluster.later(490, () => {
     const slow = cluster.nodes.filter(({ isLeader }) => !isLeader).slice(0, 2);
     for (const { disk } of slow) disk.speed = { minSyncMs: 15, maxSyncMs: 20 };
-    scheduler.schedule(1400, () => {
+    cluster.later(1400, () => {
       for (const { disk } of slow) disk.speed = profile.diskSpeed;
     });
   });
   for (const number of [1, 2, 3, 4]) {
-    scheduler.schedule(200 + 300 * number, () => {
+    cluster.later(200 + 300 * number, () => {
       const leader = cluster.someLeader(random);
       if (leader !== undefined) restoreThrough(cluster, leader, number);
     });
@@ -144,9 +144,9 @@ export function restoreOften(cluster: SupervisedCluster, random: Random): void {
 
 /** Aborts restores at random stages: while copying, verifying or restoring. */
 export function abortRestores(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, profile } = cluster.world;
+  const { profile } = cluster.world;
   for (const number of [1, 2, 3, 4]) {
-    scheduler.schedule(200 + 350 * number, () => {
+    cluster.later(200 + 350 * number, () => {
       const leader = cluster.someLeader(random);
       if (leader === undefined) return;
       const controller = new AbortController();
@@ -162,16 +162,15 @@ export function abortRestores(cluster: SupervisedCluster, random: Random): void 
  * not see the new state until a majority has it.
  */
 export function readDuringRestores(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler } = cluster.world;
   for (const number of [1, 2, 3]) {
-    scheduler.schedule(500 * number, () => {
+    cluster.later(500 * number, () => {
       const leader = cluster.someLeader(random);
       if (leader === undefined) return;
       flood(leader, 20, `before${number}.`);
       const restoreAfterMs = randomInteger(random, 1, 40);
-      scheduler.schedule(restoreAfterMs, () => restoreThrough(cluster, leader, number));
+      cluster.later(restoreAfterMs, () => restoreThrough(cluster, leader, number));
       for (let afterMs = 0; afterMs < 100; afterMs += 2) {
-        scheduler.schedule(afterMs, () => readThrough(cluster, leader));
+        cluster.later(afterMs, () => readThrough(cluster, leader));
       }
     });
   }
@@ -185,7 +184,7 @@ export function restoreOnSlowDisk(cluster: SupervisedCluster, random: Random): v
   const { scheduler, checker, profile } = cluster.world;
   readDuringRestores(cluster, random);
   for (const number of [1, 2, 3]) {
-    scheduler.schedule(500 * number, () => {
+    cluster.later(500 * number, () => {
       const follower = cluster.nodes.find(({ isLeader }) => !isLeader);
       if (follower !== undefined) cluster.crash(follower, 'kill', randomInteger(random, 40, 80));
     });
@@ -197,7 +196,7 @@ export function restoreOnSlowDisk(cluster: SupervisedCluster, random: Random): v
       const { disk } = leader;
       if (disk.issued.snapshotIndex <= disk.issued.lastIndex) return;
       disk.speed = { minSyncMs: 150, maxSyncMs: 200 };
-      scheduler.schedule(100, () => {
+      cluster.later(100, () => {
         disk.speed = profile.diskSpeed;
       });
     },

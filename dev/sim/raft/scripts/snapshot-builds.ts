@@ -11,29 +11,29 @@ import { restoreThrough } from './restores.ts';
  * its FSM, user restores cause InstallSnapshot on the followers, and a node shuts down.
  */
 export function interruptBuilds(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, profile } = cluster.world;
+  const { profile } = cluster.world;
   for (const atMs of [300, 400, 500, 600, 700]) {
-    scheduler.schedule(atMs, () => {
+    cluster.later(atMs, () => {
       const disk = cluster.someLeader(random)?.disk;
       if (disk === undefined) return;
       // The slowdown is brief so that it delays one log write, but not the next snapshot's files.
       disk.speed = { minSyncMs: 55, maxSyncMs: 65 };
-      scheduler.schedule(10, () => {
+      cluster.later(10, () => {
         disk.speed = profile.diskSpeed;
       });
     });
   }
   for (const number of [1, 2]) {
-    scheduler.schedule(500 + 300 * number, () => {
+    cluster.later(500 + 300 * number, () => {
       const leader = cluster.someLeader(random);
       if (leader !== undefined) restoreThrough(cluster, leader, number);
     });
   }
-  scheduler.schedule(randomInteger(random, 1400, 1600), () => {
+  cluster.later(randomInteger(random, 1400, 1600), () => {
     const node = oneOf(random, cluster.nodes);
     if (node === undefined) return;
     node.process?.deliver(0, () => void node.running?.close());
     // Restart the node before the supervisor reports that it stopped without a cause.
-    scheduler.schedule(RESTART_GRACE_MS - 1, () => cluster.crash(node, 'kill', 1));
+    cluster.later(RESTART_GRACE_MS - 1, () => cluster.crash(node, 'kill', 1));
   });
 }

@@ -8,15 +8,15 @@ import type { SupervisedCluster } from '../../../../testing/sim/world/supervised
  * it, the follower is partitioned for half a second.
  */
 export function returnBriefly(cluster: SupervisedCluster): void {
-  const { scheduler, network, checker } = cluster.world;
+  const { network, checker } = cluster.world;
   const moments = new RaftTriggers(checker);
-  scheduler.schedule(500, () => {
+  cluster.later(500, () => {
     const follower = cluster.nodes.find(({ isLeader }) => !isLeader);
     if (follower === undefined) return;
     cluster.crash(follower, 'kill', 400);
     moments.wait('InstallSnapshotResponse', 1, () => {
-      scheduler.schedule(30, () => isolate(cluster, follower));
-      scheduler.schedule(600, () => network.heal());
+      cluster.later(30, () => isolate(cluster, follower));
+      cluster.later(600, () => network.heal());
     });
   });
 }
@@ -28,15 +28,15 @@ export function killInFirstRestore(cluster: SupervisedCluster): void {
   if (late === undefined) return;
   const watch = (): void => {
     if (late.isRestoring) cluster.crash(late, 'kill', 20);
-    else if (scheduler.nowMs < 1500) scheduler.schedule(0.5, watch);
+    else if (scheduler.nowMs < 1500) cluster.later(0.5, watch);
   };
-  scheduler.schedule(1, () => cluster.crash(late, 'kill', 700));
-  scheduler.schedule(700, watch);
+  cluster.later(1, () => cluster.crash(late, 'kill', 700));
+  cluster.later(700, watch);
 }
 
 /** Grows the state to many times the transport's buffer size while a follower is down. */
 export function returnToLargeState(cluster: SupervisedCluster): void {
-  cluster.world.scheduler.schedule(600, () => {
+  cluster.later(600, () => {
     const leader = cluster.newestLeader();
     const follower = cluster.nodes.find((node) => node !== leader);
     if (leader === undefined || follower === undefined) return;
@@ -47,9 +47,9 @@ export function returnToLargeState(cluster: SupervisedCluster): void {
 
 /** Delays a follower's responses three times, so that it has more entries than the leader knows. */
 export function delayResponses(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network } = cluster.world;
+  const { network } = cluster.world;
   for (const round of [1, 2, 3]) {
-    scheduler.schedule(500 * round, () => {
+    cluster.later(500 * round, () => {
       const leader = cluster.someLeader(random);
       const follower = cluster.nodes.find((node) => node !== leader);
       if (leader === undefined || follower === undefined) return;
@@ -71,9 +71,9 @@ export function loseSnapshotNames(cluster: SupervisedCluster, random: Random): v
       if (visible.snapshotIndex === durable.snapshotIndex) continue;
       cluster.crash(node, 'kill', 1);
       const leaveMs = randomInteger(random, 60, 200);
-      scheduler.schedule(leaveMs, () => cluster.crash(node, 'power-loss', 20));
+      cluster.later(leaveMs, () => cluster.crash(node, 'power-loss', 20));
     }
-    if (scheduler.nowMs < 1700) scheduler.schedule(0.5, watch);
+    if (scheduler.nowMs < 1700) cluster.later(0.5, watch);
   };
-  scheduler.schedule(1, watch);
+  cluster.later(1, watch);
 }

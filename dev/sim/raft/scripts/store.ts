@@ -22,13 +22,12 @@ function crashTwice(
   random: Random,
   done: () => void,
 ): void {
-  const { scheduler } = cluster.world;
   const syncsMs = (count: number): number => random.next() * count * node.disk.speed.maxSyncMs;
-  scheduler.schedule(syncsMs(0.5), () => {
+  cluster.later(syncsMs(0.5), () => {
     cluster.crash(node, 'kill', 1);
-    scheduler.schedule(1 + syncsMs(oneOf(random, [1, 4])), () => {
+    cluster.later(1 + syncsMs(oneOf(random, [1, 4])), () => {
       cluster.crash(node, 'power-loss', 1);
-      scheduler.schedule(30, done);
+      cluster.later(30, done);
     });
   });
 }
@@ -55,13 +54,13 @@ export function crashWithinWrites(cluster: SupervisedCluster, random: Random): v
       crashTwice(cluster, node, random, next);
     },
   });
-  scheduler.schedule(600, next);
+  cluster.later(600, next);
 }
 
 /** Like `crashWithinWrites`, after a restore has advanced the log to high indexes. */
 export function crashAtHighIndexes(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, checker } = cluster.world;
-  scheduler.schedule(450, () => {
+  const { checker } = cluster.world;
+  cluster.later(450, () => {
     const leader = cluster.newestLeader();
     leader?.process?.deliver(0, async () => {
       if (leader.raft === null) return;
@@ -73,14 +72,14 @@ export function crashAtHighIndexes(cluster: SupervisedCluster, random: Random): 
 
 /** Restarts all servers at the end, forcing them to read back what they stored. */
 export function restartAll(cluster: SupervisedCluster): void {
-  cluster.world.scheduler.schedule(END_MS, () => {
+  cluster.later(END_MS, () => {
     for (const node of cluster.nodes) cluster.crash(node, 'kill', 1);
   });
 }
 
 /** Flips a bit in a server's log, and kills the server before it rereads that entry. */
 export function restartWithCorruption(cluster: SupervisedCluster, random: Random): void {
-  cluster.world.scheduler.schedule(randomInteger(random, 700, 1500), () => {
+  cluster.later(randomInteger(random, 700, 1500), () => {
     const node = oneOf(random, cluster.nodes);
     if (node !== undefined && corruptEntry(node.disk)) cluster.crash(node, 'kill', 1);
   });
@@ -108,7 +107,7 @@ export function failToPersistRestores(cluster: SupervisedCluster, random: Random
       else fileFaults.plan('write-fails', randomInteger(random, 1, 3));
       if (random.next() < 0.5) fileFaults.failRead(oneOf(random, [1, 1, 1, 2, 3, 5, 8]));
       if (random.next() < 0.8) void node.raft.snapshot().error();
-      scheduler.schedule(randomInteger(random, 3, 20), () => cluster.crash(node, 'power-loss', 1));
+      cluster.later(randomInteger(random, 3, 20), () => cluster.crash(node, 'power-loss', 1));
     },
   });
 }

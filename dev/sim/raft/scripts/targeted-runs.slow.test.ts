@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest';
 import { SEED } from '../../../fixtures/tier.ts';
 import { describeFailure, runSimulation } from '../simulator.ts';
+import { promoteAfterLoss } from './membership.ts';
+import { restoreOnMinority, restoreThenIsolateTwoLeaders } from './restores.ts';
+import { PROMOTIONS, RESTORES_ONLY, TRANSFERS } from './targeted-profiles.ts';
 import {
   blockingRestore,
   distantServers,
@@ -9,6 +12,7 @@ import {
   unannouncedRestore,
   uncheckedJoins,
 } from './targeted-runs.ts';
+import { muteTransferTarget } from './transfers.ts';
 
 it.each([
   ['keeps its leader on a high-latency network', distantServers],
@@ -24,4 +28,31 @@ it.each([
     expect(result.violation, describeFailure(result)).toBeNull();
     expect(result.committed).toBeGreaterThan(1);
   }
+});
+
+// Each script is still waiting for its cue when the shortened fault phase ends.
+it.each([
+  ['a restore', restoreThenIsolateTwoLeaders, RESTORES_ONLY, 501],
+  ['a restore on a minority', restoreOnMinority, { ...RESTORES_ONLY, nodes: 5 }, 601],
+  ['a promotion', promoteAfterLoss, PROMOTIONS, 799],
+  ['a leadership transfer', muteTransferTarget, TRANSFERS, 1500.001],
+])('cuts no link if %s happens after the faults have ended', async (_, script, profile, endMs) => {
+  const cutsAtMs: number[] = [];
+  const result = await runSimulation({
+    seed: 1,
+    durationMs: endMs,
+    faults: [],
+    profile: { ...profile, realTransport: false },
+    script(cluster, random) {
+      const { network, scheduler } = cluster.world;
+      const cut = network.cut.bind(network);
+      network.cut = (from, to) => {
+        cutsAtMs.push(scheduler.nowMs);
+        cut(from, to);
+      };
+      script(cluster, random);
+    },
+  });
+  expect(cutsAtMs.filter((atMs) => atMs > endMs)).toEqual([]);
+  expect(result.violation, describeFailure(result)).toBeNull();
 });

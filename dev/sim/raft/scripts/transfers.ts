@@ -12,7 +12,8 @@ const SLOW_DISK = { minSyncMs: 30, maxSyncMs: 60 };
  * Two servers repeatedly transfer leadership to each other. The third is a non-voter with a slow
  * disk, so it handles entries from several terms in one step.
  */
-export function transferPastASlowDisk({ nodes, world }: SupervisedCluster): void {
+export function transferPastASlowDisk(cluster: SupervisedCluster): void {
+  const { nodes } = cluster;
   const [slow, ...fast] = nodes;
   const transfer = (): void => {
     const leader = nodes.find(({ isLeader }) => isLeader);
@@ -28,7 +29,7 @@ export function transferPastASlowDisk({ nodes, world }: SupervisedCluster): void
       else raft.leadershipTransferToServer(to.id, to.address);
     });
   };
-  for (let atMs = 405; atMs < 1900; atMs += 200) world.scheduler.schedule(atMs, transfer);
+  for (let atMs = 405; atMs < 1900; atMs += 200) cluster.later(atMs, transfer);
 }
 
 /**
@@ -36,10 +37,9 @@ export function transferPastASlowDisk({ nodes, world }: SupervisedCluster): void
  * server is re-elected with calls from its previous term still pending.
  */
 export function transferBackAndForth(cluster: SupervisedCluster): void {
-  const { scheduler } = cluster.world;
   const pair = cluster.nodes.slice(0, 2);
   for (let atMs = 600; atMs < 1300; atMs += 100) {
-    scheduler.schedule(atMs, () => {
+    cluster.later(atMs, () => {
       const leader = cluster.newestLeader();
       const target = pair.find((node) => node !== leader);
       if (leader === undefined || target === undefined) return;
@@ -62,7 +62,7 @@ export function replaceLeaderUnnoticed(cluster: SupervisedCluster, random: Rando
 export function replacePausedLeader(cluster: SupervisedCluster, random: Random): void {
   replaceLeader(cluster, random, ({ process }) => {
     process?.pause();
-    cluster.world.scheduler.schedule(120, () => process?.resume());
+    cluster.later(120, () => process?.resume());
   });
 }
 
@@ -71,17 +71,17 @@ function replaceLeader(
   random: Random,
   then: (leader: SimNode) => void,
 ): void {
-  const { scheduler, network } = cluster.world;
+  const { network } = cluster.world;
   for (const round of [1, 2, 3]) {
-    scheduler.schedule(500 * round, () => {
+    cluster.later(500 * round, () => {
       const leader = cluster.someLeader(random);
       if (leader === undefined) return;
       leader.process?.deliver(0, () => leader.raft?.leadershipTransfer());
-      scheduler.schedule(randomInteger(random, 2, 8), () => {
+      cluster.later(randomInteger(random, 2, 8), () => {
         isolate(cluster, leader);
         then(leader);
       });
-      scheduler.schedule(400, () => network.heal());
+      cluster.later(400, () => network.heal());
     });
   }
 }
@@ -91,15 +91,16 @@ function replaceLeader(
  * office. Runs three times.
  */
 export function muteTransferTarget(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, network, checker } = cluster.world;
+  const { network, checker } = cluster.world;
   const moments = new RaftTriggers(checker);
   for (const round of [1, 2, 3]) {
-    scheduler.schedule(500 * round, () => {
+    cluster.later(500 * round, () => {
       const leader = cluster.someLeader(random);
       leader?.process?.deliver(0, () => leader.raft?.leadershipTransfer());
       moments.wait('RequestVoteRequest', 1, ({ node }) => {
+        if (cluster.faultsHaveEnded) return;
         for (const { address } of cluster.nodes) network.cut(node.address, address);
-        scheduler.schedule(400, () => network.heal());
+        cluster.later(400, () => network.heal());
       });
     });
   }
