@@ -82,6 +82,11 @@ export const LOCK_CASES = [
     h.attempt(10, 20, 100);
     h.query(50, { incarnation: h.b, held: isBad ? [] : [ofA] });
   }),
+  breaks('query-is-current', 'an accepted request is missing', (h, isBad) => {
+    const cause = isBad ? 'ERR_ABORTED' : 'ERR_RESOURCE_EXHAUSTED';
+    h.attempt(11_000, NEVER, NEVER, { outcome: 'ERR_NOT_APPLIED', cause, settledAt: 11_100 });
+    h.query(11_010, {});
+  }),
   breaks('query-is-current', 'a released lock is listed', (h, isBad) => {
     h.attempt(10, 20, 100);
     h.query(isBad ? 150 : 50, { incarnation: h.b, held: [ofA] });

@@ -210,6 +210,8 @@ export function* queryIsCurrent(history: History): Iterable<string> {
 function isOwnWaiter(history: History, query: Query, attempt: LockAttempt): boolean {
   if (attempt.incarnation !== query.incarnation || attempt.kind === 'once') return false;
   if (attempt.ifAvailable || attempt.isRepeat) return false;
+  // A request beyond the limit is never pending, although its promise may settle after the query's.
+  if (attempt.cause === 'ERR_RESOURCE_EXHAUSTED') return false;
   if (attempt.calledAt > query.calledAt || wantedUntil(attempt) < query.settledAt) return false;
   return isServing(attempt.incarnation, query.settledAt) && attempt.calledAt > history.stableAt;
 }
