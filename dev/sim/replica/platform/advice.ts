@@ -143,6 +143,14 @@ async function restoreOrBootstrap(fleet: Fleet, host: Host): Promise<boolean> {
   return true;
 }
 
+/** Completes `peers` if the list names no machine that has data. */
+function listMissingPeers(fleet: Fleet, host: Host): boolean {
+  const manifest = fleet.operator.site.service.manifestOf(host);
+  const members = hostsWithData(fleet);
+  if (!('peers' in manifest) || members.length === 0) return false;
+  return !members.some(({ id }) => manifest.peers.includes(id)) && fixManifests(fleet, host);
+}
+
 type Code = WaitCode | 'corrupt' | 'unfinished-restore';
 
 /** Why a host waits or has stopped. `text` is only for the trace. */
@@ -171,6 +179,7 @@ const REMEDIES: readonly (readonly [readonly Code[], Remedy])[] = [
   [['no-leader-before-opening'], (fleet) => resetAll(fleet, hostsWithData(fleet), false)],
   [['removal-pending'], () => true],
   [['ERR_INVALID_CONFIGURATION'], allowGrowth],
+  [['bootstrap-disabled'], listMissingPeers],
   [['bootstrap-disabled'], restoreOrBootstrap],
   [['no-leader'], (fleet) => recoverOne(fleet, hostsWithData(fleet))],
   [

@@ -64,8 +64,18 @@ export function successorID(operator: Operator, lost: Host): ServerID {
   return operator.site.usesGossip && operator.chance(0.8) ? operator.newID() : lost.id;
 }
 
+/**
+ * Returns the manifest for a replica that has lost its data. If its `peers` still dates from a
+ * single-server cluster, it could not find the others, so the runbook says to list them.
+ */
+function manifestToRejoin({ site, hosts }: Operator, lost: Host): Manifest {
+  const manifest = site.service.manifestOf(lost);
+  if (!('peers' in manifest) || manifest.peers.length > 1) return manifest;
+  return { peers: [...new Set([lost, ...hosts].map(({ id }) => id))].sort() };
+}
+
 async function startSuccessor(operator: Operator, lost: Host): Promise<void> {
-  const manifest = operator.site.service.manifestOf(lost);
+  const manifest = manifestToRejoin(operator, lost);
   await operator.untilReady([operator.add(successorID(operator, lost), manifest)]);
 }
 
@@ -93,7 +103,7 @@ async function loseDisk(
   host = operator.pickHost(operator.hosts),
 ): Promise<void> {
   operator.powerOff(host);
-  operator.add(host.id, operator.site.service.manifestOf(host));
+  operator.add(host.id, manifestToRejoin(operator, host));
 }
 
 async function corruptDisk(operator: Operator): Promise<void> {
@@ -106,7 +116,7 @@ async function corruptDisk(operator: Operator): Promise<void> {
   if (!host.isCorrupt) return;
   operator.powerOff(host);
   await operator.retry(() => reset(operator, host, false));
-  operator.powerOn(host);
+  operator.powerOn(host, manifestToRejoin(operator, host));
 }
 
 /** Adds two replicas. */

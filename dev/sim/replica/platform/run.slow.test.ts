@@ -16,3 +16,8 @@ it('keeps one cluster when discover.expect is reassigned during a recovery', asy
   const { violation } = await runPlatform({ seed: 467903635 });
   expect(violation).toBeNull();
 });
+
+it('replaces the first replica of a cluster that grew without changing its peers', async () => {
+  const { violation } = await runPlatform({ seed: 818924007 });
+  expect(violation).toBeNull();
+});
