@@ -60,7 +60,8 @@ export interface DurableFSM extends DurableStorage {
   /**
    * Builds a new database from a snapshot, alongside the live one, and discards any previously
    * staged database. Commands may be applied concurrently. On failure, the node rejects the
-   * snapshot.
+   * snapshot. It stops instead if its disk is full, or if it has already stored the snapshot
+   * because the sink is not a `ReadableSnapshotSink`.
    */
   stage(reader: AsyncIterable<Uint8Array>): MaybePromise<void>;
   /** Validates a command before it is appended. See `CheckingFSM.checkCommand`. */

@@ -186,11 +186,20 @@ export class Databases<Item> {
     const { kind, how } = pending;
     this.#world.write?.('--', `${kind} strikes ${node.id} ${moment} ${step}`);
     if (kind === 'slow') return how.durationMs;
-    if (kind === 'failure') fail(node, step);
+    if (kind === 'failure') fail(node, step, this.#isFatal(node, step));
     const isImmediate = how.random.next() < 0.5;
     const delayMs = isImmediate ? 0 : how.random.next() * MAX_SYNCS * node.disk.nextSyncMs();
     how.later(delayMs, () => injectFault(kind, { ...how, node }));
     return 0;
+  }
+
+  /** True if the contract requires the node to stop when this step fails. */
+  #isFatal(node: SimNode, step: Step): boolean {
+    if (node.raft === null) return true;
+    if (step !== 'stage') return step !== 'snapshot' && step !== 'read';
+    // If the sink is not readable, the snapshot is already stored and can no longer be rejected.
+    const index = indexOf(this.of(node)?.position ?? null);
+    return !this.#world.profile.readableSinks && node.disk.visible.snapshotIndex > index;
   }
 }
 
@@ -201,9 +210,9 @@ function drawDelayMs({ disk, random }: SimNode, step: Step, moment: StepPhase): 
   return random.next() < (step === 'read' ? SLOW_READ_SHARE : 0.3) ? disk.nextChangeMs() : null;
 }
 
-/** Fails a step. The disk is marked as failed only if the contract allows the node to stop. */
-function fail({ disk, raft }: SimNode, step: Step): never {
-  if (raft === null || (step !== 'stage' && step !== 'snapshot' && step !== 'read')) {
+/** Fails a step. Marking the disk as failed makes the invariants expect the node to stop. */
+function fail({ disk }: SimNode, step: Step, isFatal: boolean): never {
+  if (isFatal) {
     disk.nextFault = step === 'sync' ? 'sync-fails' : 'refuse';
     disk.takeFault();
   }

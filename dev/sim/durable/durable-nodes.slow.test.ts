@@ -20,3 +20,9 @@ it('reproduces a run with databases from its seed', async () => {
   expect(first.trace.join()).toContain('database: after sync');
   expect(second.traceHash).toBe(first.traceHash);
 });
+
+it('lets a node stop if it cannot stage a snapshot that is already stored', async () => {
+  const { violation, trace } = await runSimulation({ seed: 476146453, traceLines: 100_000 });
+  expect(trace.join()).toMatch(/node failed, shutting down.*i\/o error, stage/);
+  expect(violation).toBeNull();
+});

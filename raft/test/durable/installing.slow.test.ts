@@ -45,6 +45,18 @@ describe('snapshot installation (stage, store, swap, checkpoint)', () => {
     await servers.expectAppliedExactlyOnce();
   });
 
+  it('stops the follower if staging fails and the sink is not readable, and retries on restart', async () => {
+    const { servers, leader, follower } = await startServers(3, { isReadable: false });
+    await servers.leaveBehind(leader, follower);
+    follower.at('before stage', () => Promise.reject(new Error('EIO')));
+    servers.cluster.connect();
+    await servers.time.until(() => follower.raft.fatal !== null);
+    expect(follower.raft.fatal?.message).toMatch(/failed to restore snapshot.*EIO/);
+    follower.onStep = () => {};
+    await follower.restart();
+    await servers.expectAppliedExactlyOnce();
+  });
+
   it.each(['chunk', 'after stage'])(
     'stops the follower if its disk is full at "%s"',
     async (step) => {
