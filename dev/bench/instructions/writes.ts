@@ -14,6 +14,7 @@ import {
   ServerSuffrage,
 } from '../../../index.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
+import { systemClock } from '../../../internal/time/clock.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 import { newTCPTransport } from '../../../transport/index.ts';
@@ -32,11 +33,19 @@ const VALUE = new Uint8Array(load.commandBytes ?? 256);
 /** Valgrind makes the process a hundred times slower while it starts. */
 const timing = { heartbeatTimeout: 3000, electionTimeout: 3000, leaderLeaseTimeout: 3000 };
 
+/** If the servers could see time pass, the count would depend on the speed of the machine. */
+async function requireStoppedClock(): Promise<void> {
+  const beforeMs = systemClock.monotonicMs();
+  await sleep(1);
+  if (systemClock.monotonicMs() !== beforeMs) throw new Error('the system clock has not stopped');
+}
+
 async function stopTimeAtLeader<T>(servers: T[], leads: (server: T) => boolean): Promise<T> {
   for (; ; await sleep(100)) {
     const leader = servers.find(leads);
     if (leader === undefined) continue;
     stopTime();
+    await requireStoppedClock();
     return leader;
   }
 }
