@@ -87,6 +87,9 @@ export async function restoreItems<Item>(
   };
   let requested = 0;
   let delivered = 0;
+  let earlyReturn: RaftError | null = null;
+  // A loop that outlives the call finds the snapshot closed, which must not look like corruption.
+  const readFailed = (thrown: unknown): never => fail(earlyReturn ?? thrown);
   const parsed = (next: IteratorResult<unknown>): IteratorResult<Item> => {
     delivered += 1;
     try {
@@ -100,7 +103,7 @@ export async function restoreItems<Item>(
     [Symbol.asyncIterator]: () => items,
     next: () => {
       requested += 1;
-      return source.next().then(parsed, fail);
+      return source.next().then(parsed, readFailed);
     },
   };
   try {
@@ -108,10 +111,11 @@ export async function restoreItems<Item>(
     if (failures.length > 0) throw failures[0];
     if (requested > delivered || (await source.next()).done !== true) {
       const text = `${method}() must read all items, but returned after reading ${delivered}`;
-      throw new RaftError(
+      earlyReturn = new RaftError(
         'ERR_INVALID_FSM_RESULT',
         `${text}: use "for await (const item of items)"`,
       );
+      throw earlyReturn;
     }
   } finally {
     await source.return?.();

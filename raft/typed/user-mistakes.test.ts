@@ -25,14 +25,33 @@ const readAll = async (items: AsyncIterable<unknown>): Promise<void> => {
 const readOne = async (items: AsyncIterable<unknown>): Promise<void> => {
   for await (const _ of items) return;
 };
+/** The loop fails if it is still running when the failed restore closes the snapshot. */
+const readInBackground = (items: AsyncIterable<unknown>): void => {
+  readAll(items).catch(() => {});
+};
 
 describe('restore', () => {
   it.each([
     ['treats the items as an array', { restore: (items: []) => void Array.from(items) }],
     ['stops early', { restore: readOne }],
-    ['does not await its loop', { restore: (items: AsyncIterable<1>) => void readAll(items) }],
+    ['does not await its loop', { restore: readInBackground }],
   ])('fails if it %s', async (_name, methods) => {
     await expect(restore(methods)).rejects.toThrow(/^restore\(\) must read all items/);
+  });
+
+  it('reports the same mistake to a loop that is still running, not a malformed snapshot', async () => {
+    const loops: Promise<unknown>[] = [];
+    const fsm = fsmWith({
+      restore(items: AsyncIterable<unknown>) {
+        loops.push(readAll(items).catch((error: unknown) => error));
+      },
+    });
+    const bytes = await persistToBytes(await fsm.snapshot());
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      for (const byte of bytes) yield Uint8Array.of(byte);
+    }
+    await expect(fsm.restore(chunks())).rejects.toThrow(/must read all items/);
+    expect(await Promise.all(loops)).toMatchObject([{ code: 'ERR_INVALID_FSM_RESULT' }]);
   });
 
   it('succeeds if it reads the last item without exhausting the iterator', async () => {
