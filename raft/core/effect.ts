@@ -7,6 +7,7 @@ import type {
   RequestVoteRequest,
   RPCReply,
 } from '../ports/messages.ts';
+import type { CampaignGuard } from '../ports/stable.ts';
 import type { PeerName } from '../ports/transport.ts';
 import type { MainInput, Proposal } from './input.ts';
 import type {
@@ -32,8 +33,8 @@ export type BlockingEffect =
   | { readonly kind: 'persistClusterID'; readonly clusterID: ClusterID }
   /** Saves the encoded list of the servers that were removed. */
   | { readonly kind: 'persistFormerMembers'; readonly list: readonly FormerMember[] }
-  /** Saves the index that a server must reach before it may campaign, if it joined with no log. */
-  | { readonly kind: 'persistCampaignIndex'; readonly index: number }
+  /** Saves the position that a server that started empty must reach before it may campaign. */
+  | { readonly kind: 'persistCampaignGuard'; readonly guard: CampaignGuard }
   /** Appends new entries to a follower's log. */
   | { readonly kind: 'append'; readonly entries: Log[] }
   /** Deletes entries `from` to `upTo`, the end of the log, and appends `entries`, in one write. */
@@ -189,7 +190,7 @@ const BLOCKING: Readonly<Record<BlockingEffect['kind'], true>> = {
   persistHardState: true,
   persistClusterID: true,
   persistFormerMembers: true,
-  persistCampaignIndex: true,
+  persistCampaignGuard: true,
   append: true,
   replaceTail: true,
   awaitDurable: true,

@@ -1,22 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import {
-  appendRequestFrom,
   campaign,
   candidacyOf,
   configurationEntry,
   effectsOfKind,
-  entries,
-  kindsOf,
   newNode,
   recordingLogger,
   server,
-  step,
   timersOf,
   voters,
 } from '../../dev/fixtures/core.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { RaftState } from '../state.ts';
-import type { Effects } from './effect.ts';
 import { commitConfiguration, trackConfiguration } from './membership/configuration-entries.ts';
 
 describe('a follower whose heartbeat timer fires', () => {
@@ -118,60 +113,6 @@ describe('a follower’s eligibility to campaign', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, leaderAddress: '' });
     expect(lines).toEqual([`warn: ${reason}`]);
     expect([timersOf(first), timersOf(second)]).toEqual([['heartbeat=1000'], ['heartbeat=1000']]);
-  });
-
-  it('waits to reach the leader’s commit index after joining with an empty log', () => {
-    const { log, lines } = recordingLogger();
-    const node = newNode({ log: [], servers: new Configuration(), logger: log });
-    const alone = { ...configurationEntry(1, 1, voters('a')) };
-    const request = { term: 3, leaderCommitIndex: 3 };
-    const first = appendRequestFrom('b', { ...request, entries: [alone] });
-    const out = step(node, { kind: 'appendEntries', request: first, requestID: 1 });
-    expect(kindsOf(out).indexOf('persistCampaignIndex')).toBeLessThan(
-      kindsOf(out).indexOf('append'),
-    );
-    campaign(node, 5000);
-    expect(node.role).toBe(RaftState.Follower);
-    expect(lines).toContain(
-      'warn: still catching up after joining with an empty log, aborting election',
-    );
-    const rest = { ...request, prevLogEntry: 1, prevLogTerm: 1, entries: entries(2, 1, 1) };
-    const second = step(node, {
-      kind: 'appendEntries',
-      request: appendRequestFrom('b', rest),
-      requestID: 2,
-    });
-    expect(effectsOfKind(second, 'persistCampaignIndex')).toEqual([]);
-    campaign(node, 10_000);
-    expect(node.role).not.toBe(RaftState.Follower);
-  });
-
-  it('discards a campaign index from another cluster after catching up with its own leader', () => {
-    const node = newNode({ log: [], servers: new Configuration() });
-    const receive = (from: string, fields: Parameters<typeof appendRequestFrom>[1]) =>
-      step(node, { kind: 'appendEntries', request: appendRequestFrom(from, fields), requestID: 1 });
-    const persistedIndexes = (out: Effects) =>
-      effectsOfKind(out, 'persistCampaignIndex').map(({ index }) => index);
-
-    const far = { term: 3, prevLogEntry: 9000, prevLogTerm: 3, leaderCommitIndex: 9000 };
-    expect(persistedIndexes(receive('outsider', far))).toEqual([9000]);
-
-    const bootstrapEntry = { ...configurationEntry(1, 1, voters('a', 'b')) };
-    const old = { term: 4, entries: [bootstrapEntry], leaderCommitIndex: 1 };
-    expect(persistedIndexes(receive('b', old))).toEqual([]); // later committed entries may still be missing
-    const part = { prevLogEntry: 1, prevLogTerm: 1, entries: entries(2, 4) };
-    expect(persistedIndexes(receive('b', { term: 4, ...part, leaderCommitIndex: 3 }))).toEqual([]);
-    campaign(node, 5000);
-    expect(node.role).toBe(RaftState.Follower);
-
-    const rest = { prevLogEntry: 2, prevLogTerm: 4, entries: entries(3, 4) };
-    const out = receive('b', { term: 4, ...rest, leaderCommitIndex: 3 });
-    expect(persistedIndexes(out)).toEqual([0]);
-    expect(kindsOf(out).indexOf('persistCampaignIndex')).toBeGreaterThan(
-      kindsOf(out).indexOf('awaitDurable'),
-    );
-    campaign(node, 10_000);
-    expect(node.role).toBe(RaftState.Candidate);
   });
 
   it('campaigns without voting for itself while its removal is uncommitted', () => {

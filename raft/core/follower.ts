@@ -2,9 +2,10 @@ import { formatDuration } from '../../internal/time/duration.ts';
 import { hasVote } from '../configuration.ts';
 import type { AppendEntriesRequest } from '../ports/messages.ts';
 import type { Effects } from './effect.ts';
+import { isReplaying } from './election/campaign-guard.ts';
 import { campaign } from './election/election.ts';
 import type { Now } from './input.ts';
-import { lastIndexOf, type NodeState, termOf } from './node-state.ts';
+import type { NodeState } from './node-state.ts';
 import { setLeader } from './role.ts';
 import { randomTimeoutMs } from './timers.ts';
 
@@ -34,34 +35,6 @@ export function recordRestoreFlag(node: NodeState, heartbeat: AppendEntriesReque
   node.isLeaderRestoring = node.config.preVote && heartbeat.restoring === true;
 }
 
-/**
- * Persists the leader's commit index when a server joins with an empty log. The server replays old
- * configurations first, and may be the only voter in one: it could elect itself and cause split
- * brain. It therefore does not campaign until its log reaches this index; it could not win a
- * legitimate election without these entries anyway (§5.4.3).
- */
-export function recordCampaignIndex(node: NodeState, leaderCommit: number, out: Effects): void {
-  if (node.terms.lastIndex > 0 || leaderCommit <= lastIndexOf(node)) return;
-  if (leaderCommit <= node.campaignIndex) return;
-  setCampaignIndex(node, leaderCommit, out);
-}
-
-/**
- * Clears a campaign index that this log may never reach. If the log has the leader's commit index,
- * and that entry is from the leader's term, it has every committed entry (§5.4.3). A higher
- * campaign index must have come from another cluster's leader using a wrong address.
- */
-export function clearStaleCampaignIndex(node: NodeState, leaderCommit: number, out: Effects): void {
-  if (lastIndexOf(node) >= node.campaignIndex || leaderCommit !== node.commitIndex) return;
-  if (termOf(node, leaderCommit) !== node.currentTerm) return;
-  setCampaignIndex(node, 0, out);
-}
-
-function setCampaignIndex(node: NodeState, index: number, out: Effects): void {
-  node.campaignIndex = index;
-  out.push({ kind: 'persistCampaignIndex', index });
-}
-
 const NOT_A_VOTER_MESSAGE =
   'heartbeat timeout reached, not part of a stable configuration or a non-voter, ' +
   'not triggering a leader election';
@@ -75,7 +48,7 @@ const NOT_A_VOTER_MESSAGE =
 export function reasonNotToCampaign(node: NodeState): string | null {
   const { latest, latestIndex, committed, committedIndex } = node.configurations;
   if (latestIndex === 0) return 'no known peers, aborting election';
-  if (lastIndexOf(node) < node.campaignIndex) {
+  if (isReplaying(node)) {
     return 'still catching up after joining with an empty log, aborting election';
   }
   if (hasVote(latest, node.self.id)) return null;

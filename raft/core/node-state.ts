@@ -5,6 +5,7 @@ import type { Logger } from '../../internal/log/logger.ts';
 import type { Random } from '../../internal/random.ts';
 import { Configuration, type ServerAddress, type ServerID, votersOf } from '../configuration.ts';
 import type { RPCHeader } from '../ports/messages.ts';
+import type { CampaignGuard } from '../ports/stable.ts';
 import { RaftState, raftStateToString } from '../state.ts';
 import { PeerAddresses } from './replication/peer-addresses.ts';
 import type {
@@ -73,7 +74,7 @@ export interface InitialState {
   readonly clusterID: ClusterID;
   readonly proposedClusterID: ProposedClusterID | null;
   readonly formerMembers: FormerMembers;
-  readonly campaignIndex: number;
+  readonly campaignGuard: CampaignGuard | null;
   readonly admitted?: { readonly index: number; readonly term: number } | undefined;
   /** Entries up to here are known to be committed. */
   readonly commitIndex: number;
@@ -101,8 +102,8 @@ export class NodeState {
   proposedClusterID: ProposedClusterID | null;
   /** Persisted when the commit index advances; until then, changes can be rebuilt from the log. */
   readonly formerMembers: FormerMembers;
-  /** The commit index when this server joined with an empty log; see `follower.ts`. */
-  campaignIndex: number;
+  /** Null unless this server started empty; see `election/campaign-guard.ts`. */
+  campaignGuard: CampaignGuard | null;
   /** See `Identity.admitted`. */
   readonly admitted: InitialState['admitted'];
 
@@ -167,7 +168,7 @@ export class NodeState {
     this.snapshotTerm = initial.snapshotTerm;
     this.proposedClusterID = initial.proposedClusterID;
     this.formerMembers = initial.formerMembers;
-    this.campaignIndex = initial.campaignIndex;
+    this.campaignGuard = initial.campaignGuard;
     this.admitted = initial.admitted;
     this.commitIndex = initial.commitIndex;
     this.lastApplied = initial.commitIndex;

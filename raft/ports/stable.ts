@@ -174,8 +174,23 @@ export const IDENTITY = stableRecord(
   { clusterID: '', serverID: '' },
 );
 
-/** The index that a server with an empty log must reach before it may campaign. */
-export const CAMPAIGN_INDEX = stableRecord('CampaignIndex', assertIndex, 0);
+/** The position that a server that started empty must reach before it may campaign. */
+export interface CampaignGuard {
+  /** The term of the leader that sent this server its data. */
+  readonly term: number;
+  /** That leader's commit index, or null if unknown: InstallSnapshot does not include one. */
+  readonly commitIndex: number | null;
+}
+
+/** The {@link CampaignGuard}, or null if the server was bootstrapped or recovered. */
+export const CAMPAIGN_GUARD = stableRecord(
+  'CampaignGuard',
+  orNull(objectOf<CampaignGuard>({ term: assertIndex, commitIndex: orNull(assertIndex) })),
+  null,
+);
+
+/** The commit index that 1.0.0-rc.2 stored in place of a {@link CampaignGuard}. */
+export const LEGACY_CAMPAIGN_INDEX = stableRecord('CampaignIndex', assertIndex, 0);
 
 /**
  * The progress of a snapshot restore on a running node. `storing`: the snapshot may already be in

@@ -46,6 +46,7 @@ import { type Finding, remedyFor, throwUnlessCorruption } from './findings.ts';
 
 /** The library's other stable keys with versioned JSON values. Application keys are opaque. */
 const VERSIONED_KEYS = [
+  'CampaignGuard',
   'CampaignIndex',
   'ClusterID',
   'ClusterName',

@@ -49,6 +49,25 @@ export const membershipMutants: readonly Mutant[] = [
     test: 'raft/core/replication/commitment.test.ts',
   },
   {
+    name: 'no-guard-before-snapshot',
+    // Breaks invariant 40: never campaign from a replayed configuration
+    title: 'an empty server may campaign from the configuration in its first snapshot',
+    file: 'raft/core/snapshot/install-snapshot.ts',
+    find: 'updateCampaignGuard(node, { term: request.term, commitIndex: null }, out);',
+    replace: '',
+    search: 'raft',
+    test: 'raft/test/membership/rejoin-empty.test.ts',
+  },
+  {
+    name: 'guard-ignores-term',
+    title: "an empty server relies on a restarted leader's commit index of 0",
+    file: 'raft/core/election/campaign-guard.ts',
+    find: 'if (last.term !== guard.term) return last.term < guard.term;',
+    replace: '',
+    search: 'raft',
+    test: 'raft/test/membership/rejoin-empty.test.ts',
+  },
+  {
     name: 'deleted-configuration-stays',
     title: 'a configuration stays active if it is the first truncated entry',
     file: 'raft/core/membership/configuration-entries.ts',

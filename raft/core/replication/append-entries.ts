@@ -5,12 +5,8 @@ import {
 } from '../../ports/messages.ts';
 import { applyCommitted } from '../apply.ts';
 import type { Effects } from '../effect.ts';
-import {
-  clearStaleCampaignIndex,
-  recordCampaignIndex,
-  recordLeaderContact,
-  recordRestoreFlag,
-} from '../follower.ts';
+import { updateCampaignGuard } from '../election/campaign-guard.ts';
+import { recordLeaderContact, recordRestoreFlag } from '../follower.ts';
 import type { Handler } from '../handler.ts';
 import { trackEntries, truncateLog } from '../membership/configuration-entries.ts';
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
@@ -35,22 +31,24 @@ export const onAppendEntries: Handler<'appendEntries'> = (
   }
   followLeader(node, request, now, out);
   if (isHeartbeat(request)) recordRestoreFlag(node, request);
-  recordCampaignIndex(node, request.leaderCommitIndex, out);
   const lastLog = lastIndexOf(node);
   const rewindIndex = previousMatches(node, request) ? comparisonStart(node, request) : lastLog;
   if (rewindIndex !== null) {
     const rejection = { success: false, noRetryBackoff: true, lastLog: rewindIndex };
     return replyToAppendEntries(node, requestID, rejection, out);
   }
+  const lastNew = request.prevLogEntry + (request.entries?.length ?? 0);
+  // A heartbeat has no log position, and always has a commit index of 0.
+  if (lastNew > 0) {
+    updateCampaignGuard(node, { term: request.term, commitIndex: request.leaderCommitIndex }, out);
+  }
   receiveEntries(node, request, out);
 
-  const lastNew = request.prevLogEntry + (request.entries?.length ?? 0);
   out.push({ kind: 'awaitDurable', index: Math.min(lastNew, node.terms.lastIndex) });
   // Figure 2, step 5: commit only up to the last entry of this request, because later entries in
   // our log may still conflict with the leader's.
   const commitIndex = Math.min(request.leaderCommitIndex, lastNew);
   applyCommitted(node, commitIndex, out);
-  clearStaleCampaignIndex(node, request.leaderCommitIndex, out);
   recordLeaderContact(node, now.ms);
   replyToAppendEntries(node, requestID, { success: true, lastLog }, out);
 };

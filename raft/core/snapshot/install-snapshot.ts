@@ -5,6 +5,7 @@ import { asError } from '../../errors.ts';
 import { type InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { Effects } from '../effect.ts';
+import { updateCampaignGuard } from '../election/campaign-guard.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
@@ -91,6 +92,7 @@ function receive(
       clusterID: node.clusterID || utf8ToString(request.rpcHeader.clusterID ?? null),
       size: request.size,
     };
+    updateCampaignGuard(node, { term: request.term, commitIndex: null }, out);
     node.installation = snapshot;
     out.push({ kind: 'receiveSnapshot', ...snapshot });
   } catch (error) {

@@ -10,7 +10,8 @@ import { asError } from '../../errors.ts';
 import { storeError } from '../../failure.ts';
 import { isTailReplacing, type Log, type MaybePromise } from '../../ports/log.ts';
 import {
-  CAMPAIGN_INDEX,
+  CAMPAIGN_GUARD,
+  type CampaignGuard,
   IDENTITY,
   isAtomicStable,
   KEY_CURRENT_TERM,
@@ -170,10 +171,10 @@ export class StoreWriter {
     return this.#enqueue('persistFormerMembers', () => writeRecord(stable, FORMER_MEMBERS, list));
   }
 
-  /** Saves the index that this server must reach before it may campaign. */
-  persistCampaignIndex(index: number): Promise<void> {
+  /** Saves the position that this server must reach before it may campaign. */
+  persistCampaignGuard(guard: CampaignGuard): Promise<void> {
     const { stable } = this.#context.dependencies;
-    return this.#enqueue('persistCampaignIndex', () => writeRecord(stable, CAMPAIGN_INDEX, index));
+    return this.#enqueue('persistCampaignGuard', () => writeRecord(stable, CAMPAIGN_GUARD, guard));
   }
 
   /** Saves the marker that lets startup detect an interrupted restore. */

@@ -141,8 +141,8 @@ export class EffectRunner {
         return writer.persistClusterID(effect.clusterID, node.self.id);
       case 'persistFormerMembers':
         return writer.persistFormerMembers(effect.list);
-      case 'persistCampaignIndex':
-        return writer.persistCampaignIndex(effect.index);
+      case 'persistCampaignGuard':
+        return writer.persistCampaignGuard(effect.guard);
       case 'append':
         this.#cacheEntries(effect.entries);
         return this.#trackWrite(writer.append(effect.entries), 'failed to append to logs');

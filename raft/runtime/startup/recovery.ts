@@ -9,9 +9,10 @@ import { checkSnapshot } from '../../ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../ports/log.ts';
 import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import {
-  CAMPAIGN_INDEX,
+  CAMPAIGN_GUARD,
   IDENTITY,
   KEY_CURRENT_TERM,
+  LEGACY_CAMPAIGN_INDEX,
   RECOVERY,
   readRecord,
   readUint64,
@@ -108,14 +109,16 @@ export async function writeSnapshot(
 }
 
 /**
- * Clears the campaign index and the former members. The recovered snapshot is the complete state,
+ * Clears the campaign guard and the former members. The recovered snapshot is the complete state,
  * so the node may campaign immediately. A former member may have applied entries that the recovered
  * cluster lacks, so it must be treated as an unknown server.
  */
 export function clearOldClusterState(stable: StableStore): Promise<void> {
   return recoveryStep('failed to clear the old cluster state', async () => {
-    const isCatchingUp = (await readRecord(stable, CAMPAIGN_INDEX)) > 0;
-    if (isCatchingUp) await writeRecord(stable, CAMPAIGN_INDEX, 0);
+    const guard = await readRecord(stable, CAMPAIGN_GUARD);
+    if (guard !== null) await writeRecord(stable, CAMPAIGN_GUARD, null);
+    const legacyIndex = await readRecord(stable, LEGACY_CAMPAIGN_INDEX);
+    if (legacyIndex > 0) await writeRecord(stable, LEGACY_CAMPAIGN_INDEX, 0);
     const formerMembers = await readRecord(stable, FORMER_MEMBERS);
     if (formerMembers.length > 0) await writeRecord(stable, FORMER_MEMBERS, []);
   });

@@ -32,12 +32,14 @@ import {
 } from '../../ports/log.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
 import {
-  CAMPAIGN_INDEX,
+  CAMPAIGN_GUARD,
+  type CampaignGuard,
   IDENTITY,
   type Identity,
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
+  LEGACY_CAMPAIGN_INDEX,
   NEEDED_SNAPSHOT,
   readRecord,
   readStoredBytes,
@@ -163,12 +165,28 @@ export async function readInitialState(
     clusterID,
     proposedClusterID,
     formerMembers,
-    campaignIndex: Math.max(
-      await readRecord(stable, CAMPAIGN_INDEX),
-      identity.admitted?.index ?? 0,
+    campaignGuard: await readCampaignGuard(
+      stable,
+      currentTerm,
+      Math.max(terms.lastIndex, snapshotIndex),
     ),
     admitted: identity.admitted,
   };
+}
+
+/**
+ * Reads the campaign guard. A server that an older release left short of its campaign index gets a
+ * guard now, which the next AppendEntries request completes.
+ */
+async function readCampaignGuard(
+  stable: StableStore,
+  currentTerm: number,
+  lastIndex: number,
+): Promise<CampaignGuard | null> {
+  const guard = await readRecord(stable, CAMPAIGN_GUARD);
+  if (guard !== null) return guard;
+  const isBehind = lastIndex < (await readRecord(stable, LEGACY_CAMPAIGN_INDEX));
+  return isBehind ? { term: currentTerm, commitIndex: null } : null;
 }
 
 /** Returns the log store if it tracks the commit index, otherwise null. */

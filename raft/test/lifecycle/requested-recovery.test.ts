@@ -6,7 +6,8 @@ import { utf8 } from '../../../internal/bytes.ts';
 import type { Configuration } from '../../configuration.ts';
 import { FORMER_MEMBERS } from '../../core/validate/former-members.ts';
 import {
-  CAMPAIGN_INDEX,
+  CAMPAIGN_GUARD,
+  LEGACY_CAMPAIGN_INDEX,
   RECOVERY,
   RESTORING,
   readRecord,
@@ -102,12 +103,13 @@ describe('startup with a pending recovery request', () => {
     },
   );
 
-  it('clears the catch-up index and former members, then campaigns', async () => {
+  it('clears the campaign guard and former members, then campaigns', async () => {
     const { nodes, survivor, store } = await afterRequest();
-    await writeRecord(store, CAMPAIGN_INDEX, 1000);
+    await writeRecord(store, CAMPAIGN_GUARD, { term: 1000, commitIndex: 1000 });
+    await writeRecord(store, LEGACY_CAMPAIGN_INDEX, 1000);
     await writeRecord(store, FORMER_MEMBERS, [{ id: 'x', address: 'x:1', removedAt: 2, held: 1 }]);
     await restart(nodes, survivor);
-    expect(await readRecord(store, CAMPAIGN_INDEX)).toBe(0);
+    expect(await readRecord(store, CAMPAIGN_GUARD)).toBeNull();
     expect(await readRecord(store, FORMER_MEMBERS)).toEqual([]);
     await nodes.leader([survivor]);
     await nodes.close();
