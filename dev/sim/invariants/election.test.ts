@@ -7,10 +7,13 @@ import {
   RequestPreVoteResponse,
 } from '../../../raft/ports/messages.ts';
 import { RaftState } from '../../../raft/state.ts';
+import { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
 import {
   appended,
   breaks,
+  type CheckerFixture,
   clientRequest,
+  configurationEntry,
   entry,
   findViolation,
   granted,
@@ -25,6 +28,30 @@ import {
 
 const preVoteRequest = (term: number, id: string) =>
   new RequestPreVoteRequest({ term, rpcHeader: header(id) });
+
+/** `c` is removed at index 3, emptied, and receives the log up to `lastIndex` again. */
+function rejoinEmpty(fixture: CheckerFixture, lastIndex: number): void {
+  const remaining = members.servers.slice(0, 2);
+  const removal = configurationEntry(3, 1, remaining);
+  fixture.elect(2);
+  fixture.step('a', { commit: 2 });
+  for (const id of ['a', 'b']) fixture.store(id, removal);
+  fixture.acknowledge('b', 1, 3);
+  fixture.step('a', { servers: new Configuration(remaining), serversAt: 3, last: 3, commit: 3 });
+  fixture.node('c').disk.rollBack(new DiskImage());
+  fixture.checker.started(fixture.node('c'));
+  const log = [entry(1, 1), entry(2, 1), removal, configurationEntry(4, 1, members.servers)];
+  fixture.store('c', ...log.slice(0, lastIndex));
+  const servers = lastIndex === 3 ? new Configuration(remaining) : members;
+  fixture.step('c', { servers, last: lastIndex });
+}
+
+/** `c` asks `b` for a pre-vote, long after it last heard from a leader. */
+function campaign(fixture: CheckerFixture, lastLogIndex: number): void {
+  fixture.nowMs = 1000;
+  const fields = { term: 2, rpcHeader: header('c'), lastLogIndex, lastLogTerm: 1 };
+  fixture.checker.requestSent('sim:c', 'sim:b', new RequestPreVoteRequest(fields));
+}
 
 /** Scenarios for the invariants in `testing/sim/invariants/election`. */
 const scenarios: Scenarios = {
@@ -302,6 +329,29 @@ const scenarios: Scenarios = {
     fixture.step('c', { servers: others, role: RaftState.Candidate });
     const fields = { term: 2, rpcHeader: header('c'), lastLogIndex: 5, lastLogTerm: 1 };
     fixture.checker.requestSent('sim:c', 'sim:b', new RequestPreVoteRequest(fields));
+  }),
+
+  'rejects an emptied server campaigning from an old configuration': breaks(
+    'no-campaign-while-replaying',
+    (fixture) => {
+      rejoinEmpty(fixture, 2);
+      campaign(fixture, 2);
+    },
+  ),
+
+  'rejects a restarted server campaigning when it has replayed only up to its removal': breaks(
+    'no-campaign-while-replaying',
+    (fixture) => {
+      rejoinEmpty(fixture, 3);
+      fixture.node('c').disk.crash('kill');
+      fixture.checker.started(fixture.node('c'));
+      campaign(fixture, 3);
+    },
+  ),
+
+  'accepts an emptied server campaigning once it has been added again': passes((fixture) => {
+    rejoinEmpty(fixture, 4);
+    campaign(fixture, 4);
   }),
 
   'rejects AppendEntries sent for an older term': breaks('leader-sends-current-log', (fixture) => {

@@ -178,6 +178,14 @@ const scenarios: Scenarios = {
     fixture.step('a', { commit: 5 });
   }),
 
+  'accepts a sole voter committing that entry after it has added a third voter': passes(
+    (fixture) => {
+      addSecondVoter(fixture);
+      fixture.store('a', configurationEntry(6, 1, members.servers));
+      fixture.step('a', { servers: members, serversAt: 6, last: 6, commit: 5 });
+    },
+  ),
+
   'rejects a former sole voter committing a later entry alone': breaks(
     'commit-requires-quorum-acks',
     (fixture) => {

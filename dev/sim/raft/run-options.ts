@@ -27,6 +27,8 @@ export interface SimulationOptions {
   readonly durableShare?: number;
   /** Fraction of processes with a snapshot builder. Default: as for `durableShare`. */
   readonly builderShare?: number;
+  /** Whether an operator resizes, restores and recovers the cluster, and replaces disks. */
+  readonly hasOperator?: boolean;
   /**
    * Schedules scripted events. Called after setup, before the run starts. Schedule faults with
    * `cluster.later`, so that none occurs while the run checks that the cluster recovers.

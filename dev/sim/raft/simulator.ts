@@ -33,6 +33,9 @@ import {
 } from './clients/user-restore.ts';
 import { Workload } from './clients/workload.ts';
 import { Neighbours } from './neighbours.ts';
+import { Operator } from './operator/operator.ts';
+import { hasOperator, operatorFaultTiming, operatorRun } from './operator/operator-runs.ts';
+import { Recoveries } from './operator/recoveries.ts';
 import { withOwnState } from './own-state.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
 import { isUnconstrained, pickTargetedRun } from './scripts/targeted-runs.ts';
@@ -67,6 +70,7 @@ class Simulation {
   readonly #neighbours: Neighbours | null;
   readonly #durable: DurableNodes;
   readonly #builders: SnapshotBuilders;
+  readonly #recoveries = new Recoveries();
   readonly #workload: Workload;
   readonly #injector: FaultInjector;
   #longestWaitMs = 0;
@@ -115,10 +119,20 @@ class Simulation {
     const kinds = this.#durable.databases.withFaults(drawn);
     const everyMs = options.faultIntervalMs ?? swarm.everyMs;
     const wanted = options.faultNumbers ?? null;
-    this.#injector = new FaultInjector(this.#cluster, randomFor('nemesis'), kinds, everyMs, wanted);
+    const timing = options.hasOperator ? operatorFaultTiming(world) : undefined;
+    this.#injector = new FaultInjector(
+      this.#cluster,
+      randomFor('nemesis'),
+      kinds,
+      everyMs,
+      wanted,
+      timing,
+    );
     write?.('--', `seed ${options.seed} ${JSON.stringify(profile)}`);
     write?.('--', `at most every ${everyMs} ms: ${drawn.join(', ')}`);
     options.script?.(this.#cluster, randomFor('script'));
+    if (options.hasOperator)
+      new Operator(this.#cluster, randomFor('operator'), this.#recoveries).start();
   }
 
   async run(): Promise<SimulationResult> {
@@ -155,6 +169,7 @@ class Simulation {
   }
 
   readonly #prepare: Prepare = async (node, process, parts) => {
+    if (this.#recoveries.isRequested(node)) await this.#recoveries.perform(node, parts);
     const prepared = await this.#durable.prepare(node, process, withOwnState(node, parts));
     return this.#builders.prepare(node, process, prepared);
   };
@@ -376,6 +391,8 @@ class Simulation {
 
 /** Runs one simulation. Violations are returned in the result, not thrown. */
 export async function runSimulation(options: SimulationOptions): Promise<SimulationResult> {
+  if (isUnconstrained(options) && hasOperator(options.seed))
+    return new Simulation({ ...options, ...operatorRun(options.seed) }).run();
   const durableShare = isUnconstrained(options) ? drawDurableShare(options.seed) : 0;
   const builderShare = isUnconstrained(options) ? drawBuilderShare(options.seed) : 0;
   const run = pickTargetedRun(options);

@@ -4,7 +4,7 @@ import { type Log, LogType } from '../../../raft/ports/log.ts';
 import { type ConfigurationFact, type EntryFact, hashOfLog, IN_SNAPSHOT } from './log-facts.ts';
 import type { NodeView } from './node-view.ts';
 import { type ConfigurationCheck, PendingChecks } from './pending-checks.ts';
-import { hasMajority } from './reference-rules.ts';
+import { endOf, hasMajority, isVoter } from './reference-rules.ts';
 import { ReplyTracker } from './reply-tracker.ts';
 
 interface ConfigurationEntry extends ConfigurationFact {
@@ -41,6 +41,9 @@ export class Facts {
   readonly #configurations: ConfigurationEntry[] = [];
   /** Checks all configurations, since a single write to a slow disk may contain many. */
   readonly #checks = new PendingChecks((node) => this.configurationsOf(node, Infinity));
+  /** The configuration that the latest recovery forced, and the last index of the old cluster. */
+  #recovery: ConfigurationFact | null = null;
+  readonly #historyEnds = new Map<NodeView, number>();
   #newestTermLed = 0;
   #acknowledgedUpTo = 0;
 
@@ -179,6 +182,33 @@ export class Facts {
     this.stateIndexes.delete(node.id);
     this.restoreAnnouncedMs.delete(node.id);
     this.#checks.forget(node);
+    if (node.disk.wasRolledBack && endOf(node.disk.durable).index === 0) this.#startedEmpty(node);
+  }
+
+  #startedEmpty(node: NodeView): void {
+    const index = Math.max(this.committedUpTo, this.#recovery?.index ?? 0);
+    const members = this.committedConfiguration(index);
+    if (members === undefined || isVoter(members, node.id)) this.#historyEnds.delete(node);
+    else this.#historyEnds.set(node, index);
+  }
+
+  /**
+   * For a server that was emptied while it was not a voter, returns the last index that was
+   * committed at that time. Only a later entry can make it a voter again.
+   */
+  historyEndOf(node: NodeView): number | undefined {
+    return this.#historyEnds.get(node);
+  }
+
+  /** True if a server was emptied and its disk has no entry after {@link Facts.historyEndOf}. */
+  isReplaying(node: NodeView): boolean {
+    return endOf(node.disk.issued).index <= (this.historyEndOf(node) ?? -1);
+  }
+
+  /** Records that an operator makes `node` the sole voter after the entry at `recovery.index`. */
+  recordRecovery(node: NodeView, recovery: ConfigurationFact): void {
+    this.#recovery = recovery;
+    this.#historyEnds.delete(node);
   }
 
   /** A leader has sent a heartbeat. */
@@ -194,6 +224,7 @@ export class Facts {
   configurationBefore(index: number, term: number): Configuration | undefined {
     let prevTerm = this.entry(index, term)?.prevTerm;
     for (let at = index - 1; at > 0 && prevTerm !== undefined; at -= 1) {
+      if (at === this.#recovery?.index) return this.#recovery.configuration;
       const fact = this.entry(at, prevTerm);
       if (fact?.type === LogType.LogConfiguration && fact.data !== null) {
         return decodeConfiguration(fact.data);
@@ -205,9 +236,13 @@ export class Facts {
 
   /** The newest committed configuration at or below a committed index. */
   committedConfiguration(index: number): Configuration | undefined {
-    return this.#configurations.findLast(
+    const logged = this.#configurations.findLast(
       (fact) => fact.index <= index && this.committedAt(fact.index)?.term === fact.term,
-    )?.configuration;
+    );
+    const forced = this.#recovery;
+    const isForced =
+      forced !== null && forced.index <= index && forced.index >= (logged?.index ?? 0);
+    return (isForced ? forced : logged)?.configuration;
   }
 
   /** Records the entries that a node is about to write. */

@@ -7,7 +7,7 @@ import type { DiskWatcher, DiskWrite } from '../disk/disk-image.ts';
 import type { NetworkWatcher } from '../network/network.ts';
 import type { FSMState } from '../world/sim-fsm.ts';
 import { Facts } from './facts.ts';
-import type { EntryFact } from './log-facts.ts';
+import type { ConfigurationFact, EntryFact } from './log-facts.ts';
 import type { CompletedChange } from './member-changes.ts';
 import type { NodeView } from './node-view.ts';
 
@@ -61,6 +61,10 @@ export interface Watcher {
   overlapped?(node: NodeView, call: string, running: string): void;
   /** A user submitted a snapshot to restore. */
   offered?(state: FSMState): void;
+  /** An operator is recovering the cluster from one server. All others have been emptied. */
+  recovering?(): void;
+  /** A recovery applied an entry, which may not have been committed, resulting in `state`. */
+  replayed?(state: FSMState): void;
   /** A client started a call. */
   asked?(call: ClientCall): void;
   /** A client aborted its call. */
@@ -276,6 +280,17 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   offered(state: FSMState): void {
     this.facts.hasUserRestores = true;
     for (const handler of this.#handlersFor('offered')) handler(state);
+  }
+
+  /** An operator is recovering the cluster from `node`, whose log ends at `recovery.index`. */
+  recovering(node: NodeView, recovery: ConfigurationFact): void {
+    this.facts.recordRecovery(node, recovery);
+    for (const handler of this.#handlersFor('recovering')) handler();
+  }
+
+  /** A recovery applied an entry. */
+  replayed(state: FSMState): void {
+    for (const handler of this.#handlersFor('replayed')) handler(state);
   }
 
   /** A client started a call. */

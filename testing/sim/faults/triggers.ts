@@ -39,8 +39,11 @@ export const eventTriggers = [
   'failed-write',
 ] as const;
 
+/** Events in the return of a server that was emptied. Only some runs aim faults at them. */
+const rejoinTriggers = ['readmission', 'replay'] as const;
+
 /** All fault triggers. */
-export const triggerKinds = [...messageTriggers, ...eventTriggers] as const;
+export const triggerKinds = [...messageTriggers, ...eventTriggers, ...rejoinTriggers] as const;
 /** A kind of fault trigger. */
 export type TriggerKind = (typeof triggerKinds)[number];
 
@@ -117,8 +120,12 @@ export class RaftTriggers extends Triggers<TriggerKind> {
   /** The target of the last transfer. */
   #transferTarget: NodeView | null = null;
 
-  constructor(checker: InvariantChecker) {
-    super(messageTriggers, eventTriggers);
+  /** @param events the events that faults may wait for; one that is repeated is more likely */
+  constructor(
+    checker: InvariantChecker,
+    events: readonly [TriggerKind, ...TriggerKind[]] = eventTriggers,
+  ) {
+    super(messageTriggers, events);
     this.#checker = checker;
     checker.watch(this.#newWatcher());
   }
@@ -131,7 +138,10 @@ export class RaftTriggers extends Triggers<TriggerKind> {
         if (kind === 'restore') this.emit('user-restore', node, this.#leader);
       },
       committed: (node) => this.emit('commit', node, this.#leader),
-      restored: (node) => this.emit('restore', node, this.#leader),
+      restored: (node) => {
+        this.emit('restore', node, this.#leader);
+        this.#emitIfReplaying('replay', node, this.#leader);
+      },
       snapshotAppeared: (node) => this.emit('snapshot', node, this.#leader),
       writeFailed: (node) => this.emit('failed-write', node, this.#leader),
       requestSent: (node, request, to) => {
@@ -142,6 +152,7 @@ export class RaftTriggers extends Triggers<TriggerKind> {
       writeIssued: (node, write) => {
         const kind = kindOfWrite(node, write);
         if (kind !== null) this.emit(kind, node, this.#leader);
+        if (kind === 'append') this.#emitIfReplaying('replay', node, this.#leader);
         if (write.kind === 'store' || write.kind === 'replace')
           this.#emitMembershipTriggers(node, write.logs);
       },
@@ -165,8 +176,14 @@ export class RaftTriggers extends Triggers<TriggerKind> {
       if (facts.leaderOf(term) !== node.id) continue;
       const [before] = facts.configurationsOf(node);
       const promoted = before && this.#promoted(before.configuration, decodeConfiguration(data));
-      if (promoted !== undefined) this.emit('promotion', promoted, node);
+      if (promoted === undefined) continue;
+      this.emit('promotion', promoted, node);
+      this.#emitIfReplaying('readmission', promoted, node);
     }
+  }
+
+  #emitIfReplaying(kind: TriggerKind, node: NodeView, leader: NodeView | null): void {
+    if (this.#checker.facts.isReplaying(node)) this.emit(kind, node, leader);
   }
 
   /** Returns the server that became a voter, if any. */

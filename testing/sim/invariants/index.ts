@@ -15,6 +15,7 @@ import { leaderLeaseEnforced } from './election/leader-lease-enforced.ts';
 import { leaderSendsCurrentLog } from './election/leader-sends-current-log.ts';
 import { leaderStickiness } from './election/leader-stickiness.ts';
 import { messageTermsMonotonic } from './election/message-terms-monotonic.ts';
+import { noCampaignWhileReplaying } from './election/no-campaign-while-replaying.ts';
 import { noPrematureCampaign } from './election/no-premature-campaign.ts';
 import { oneVotePerTerm } from './election/one-vote-per-term.ts';
 import { onlyVotersCampaign } from './election/only-voters-campaign.ts';
@@ -130,4 +131,5 @@ export const invariants: readonly Invariant[] = [
   sentSnapshotsWithinLog,
   postponedElectionsBounded,
   restoresAreConfirmed,
+  noCampaignWhileReplaying,
 ];

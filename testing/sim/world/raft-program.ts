@@ -56,7 +56,8 @@ export function raftProgram(
 ): Program {
   return async (node, process) => {
     const { id, profile } = node;
-    const bootstraps = first.servers.some((server) => server.id === id) && isEmpty(node);
+    const isInitialVoter = first.servers.some((server) => server.id === id) && !node.wasEmptied;
+    const bootstraps = isInitialVoter && isEmpty(node);
     const isLegacy = drawIsLegacy(node, bootstraps);
     const store = await node.openStore(process);
     const Store = profile.atomicStores ? AtomicDiskStore : DiskStore;

@@ -71,6 +71,7 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   #running: R | null = null;
   #startFailure: Error | null = null;
   #isLost = false;
+  #wasEmptied = false;
   /** The file systems of the snapshot stores that the current process has opened. */
   #snapshotFiles: SimFileSystem[] = [];
 
@@ -175,6 +176,11 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
     return this.#isLost;
   }
 
+  /** Whether its disks have ever been replaced with empty ones. */
+  get wasEmptied(): boolean {
+    return this.#wasEmptied;
+  }
+
   /** Marks the node as lost if corruption has stopped it. */
   markLostIfCorrupt(): void {
     if (this.hasStopped && this.isCorrupt && !this.restartsIfCorrupt) this.#isLost = true;
@@ -229,6 +235,7 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
     // Invariants discard a node's past acknowledgements only after a disk rollback.
     for (const disk of this.disks) disk.rollBack(new DiskImage());
     this.#isLost = false;
+    this.#wasEmptied = true;
   }
 
   /** Derives a new random stream for a program component. */

@@ -1,7 +1,6 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import type { DiskImage } from '../../../../testing/sim/disk/disk-image.ts';
 import { flood } from '../../../../testing/sim/faults/inject-fault.ts';
-import { raftProgram } from '../../../../testing/sim/world/raft-program.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
@@ -110,7 +109,7 @@ export function wipeInitialVoter(cluster: SupervisedCluster, random: Random): vo
       return;
     }
     initialVoter.wipe('kill');
-    initialVoter.start(raftProgram());
+    initialVoter.start();
     watch();
   };
   cluster.later(1400, wipe);

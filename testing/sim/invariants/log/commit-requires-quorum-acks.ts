@@ -1,27 +1,8 @@
 import { LogType } from '../../../../raft/ports/log.ts';
-import type { Facts } from '../../checker/facts.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { NodeView } from '../../checker/node-view.ts';
-import {
-  hasMajority,
-  isInEveryQuorum,
-  reachedByMajority,
-  voterIDs,
-} from '../../checker/reference-rules.ts';
-
-/**
- * Returns whether the leader's own copy decides the entry at `index`: the leader belongs to every
- * quorum both before and after a configuration entry at that index or later, and was the only voter
- * before it.
- */
-function decidesAlone(facts: Facts, leader: NodeView, index: number): boolean {
-  const newestFirst = facts.configurationsOf(leader, Number.POSITIVE_INFINITY);
-  return newestFirst.some((change, at) => {
-    const before = newestFirst[at + 1]?.configuration;
-    if (before === undefined || change.index < index || voterIDs(before).length > 1) return false;
-    return [before, change.configuration].every((servers) => isInEveryQuorum(servers, leader.id));
-  });
-}
+import { hasMajority, reachedByMajority } from '../../checker/reference-rules.ts';
+import { decidesAlone } from '../../checker/sole-voter.ts';
 
 /**
  * A leader commits only entries that a majority acknowledged in its own term. Acknowledgements to

@@ -3,6 +3,7 @@ import { RaftState } from '../../../../raft/state.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { EntryFact } from '../../checker/log-facts.ts';
 import type { NodeView } from '../../checker/node-view.ts';
+import { decidesAlone } from '../../checker/sole-voter.ts';
 
 /** True when the entry is on the durable disk of the node, or a durable snapshot covers it. */
 function holds(node: NodeView, { index, term }: EntryFact): boolean {
@@ -12,7 +13,7 @@ function holds(node: NodeView, { index, term }: EntryFact): boolean {
 
 /**
  * An entry is durable on a quorum when it is committed, and a leader advances its commit index only
- * to an entry from its own term.
+ * to an entry from its own term. A sole voter is the quorum up to the entry that adds a second voter.
  */
 export const committedOnQuorum: Invariant = {
   name: 'committed-on-quorum',
@@ -31,9 +32,10 @@ export const committedOnQuorum: Invariant = {
         // A machine may be replaced by another with the same ID while its reply is in flight.
         const isHeldBy = (id: ServerID): boolean =>
           facts.nodes.some((holder) => holder.id === id && holds(holder, entry));
-        facts.requireMajority(node, isHeldBy, () =>
-          violated(`${node.id} commits ${index} of term ${term}, which is not on a quorum's disks`),
-        );
+        const report = (): void =>
+          violated(`${node.id} commits ${index} of term ${term}, which is not on a quorum's disks`);
+        const isSoleVoter = holds(node, entry) && decidesAlone(facts, node, index);
+        if (!isSoleVoter) facts.requireMajority(node, isHeldBy, report);
         const { raft } = node;
         if (raft?.state() === RaftState.Leader && raft.currentTerm() > term) {
           violated(`${node.id} commits up to ${index}, an entry of the older term ${term}`);

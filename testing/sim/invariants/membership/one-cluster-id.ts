@@ -5,7 +5,7 @@ import type { NodeView } from '../../checker/node-view.ts';
 
 /**
  * All messages that carry a cluster ID carry the same one. Members with different IDs would reject
- * each other forever.
+ * each other forever. A recovery starts a new cluster, with a new ID.
  */
 export const oneClusterID: Invariant = {
   name: 'one-cluster-id',
@@ -19,6 +19,9 @@ export const oneClusterID: Invariant = {
       known = sent;
     };
     return {
+      recovering() {
+        known = '';
+      },
       requestSent: (node, { rpcHeader }) => check(node, rpcHeader),
       replySent: (node, _request, { rpcHeader }) => check(node, rpcHeader),
     };

@@ -29,6 +29,10 @@ export const snapshotConfigurationMatches: Invariant = {
       );
     };
     return {
+      // A recovery replaces the configuration at the last index.
+      recovering() {
+        waiting = [];
+      },
       writeSynced(node, write) {
         if (write.kind === 'snapshot') waiting.push({ node, meta: write.snapshot.meta });
       },

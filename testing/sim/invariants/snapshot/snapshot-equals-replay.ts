@@ -18,6 +18,7 @@ export const snapshotEqualsReplay: Invariant = {
     };
     return {
       offered: add,
+      replayed: add,
       applied: (_node, _log, state) => add(state),
       writeSynced({ id, disk }, write) {
         // A bit may flip before the snapshot is durable.

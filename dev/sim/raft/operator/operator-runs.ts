@@ -1,0 +1,68 @@
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import type { FaultTiming } from '../../../../testing/sim/faults/fault-injector.ts';
+import {
+  corruptionFaults,
+  type FaultKind,
+  swarmFaults,
+  triggeredFaults,
+} from '../../../../testing/sim/faults/fault-kinds.ts';
+import { eventTriggers, RaftTriggers } from '../../../../testing/sim/faults/triggers.ts';
+import { MAX_FAULT_MS } from '../../../../testing/sim/world/delays.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import { drawSwarm, type Profile } from '../../../../testing/sim/world/profile.ts';
+import { randomStreams, type World } from '../../../../testing/sim/world/world.ts';
+import type { SimulationOptions } from '../run-options.ts';
+
+/** Fraction of unconstrained runs that have an operator. */
+const OPERATOR_FRACTION = 0.15;
+/** Long enough for several procedures, each of which may need an election. */
+const DURATION_MS = 4_000;
+
+const corruption: ReadonlySet<FaultKind> = new Set(corruptionFaults);
+/** A cluster that shrinks to one voter cannot survive corruption. */
+const FAULTS = [...swarmFaults, ...triggeredFaults].filter((kind) => !corruption.has(kind));
+
+/** Enabled in every run, because a restart makes a server forget what it knew about the cluster. */
+const RESTARTS: readonly FaultKind[] = ['kill', 'kill', 'power-loss', 'blackout'];
+
+/** Returns fault timing that gives the return of an emptied server as much weight as all else. */
+export function operatorFaultTiming({ checker }: World): FaultTiming {
+  const rejoins = eventTriggers.map((_, at) => (at % 2 === 0 ? 'readmission' : 'replay'));
+  const moments = new RaftTriggers(checker, [...eventTriggers, ...rejoins]);
+  return { maxFaultMs: MAX_FAULT_MS, moments };
+}
+
+/** Returns true if the unconstrained run with this seed has an operator. */
+export function hasOperator(seed: number): boolean {
+  return randomStreams(seed)('has operator').next() < OPERATOR_FRACTION;
+}
+
+/** Draws a small cluster whose logs often reach back to its first configuration. */
+function drawCluster(random: Random): Partial<Profile> {
+  const machines = oneOf(random, [2, 2, 3, 3, 4, 5]);
+  const nodes = random.next() < 0.6 ? 1 : randomInteger(random, 2, machines);
+  const takesSnapshots = random.next() < 0.5;
+  return {
+    nodes,
+    spares: machines - nodes,
+    neighbours: 0,
+    // The operator makes these calls instead of the clients.
+    memberChanges: false,
+    userRestores: false,
+    heartbeatTimeoutMs: 100,
+    aimedFaults: oneOf(random, [0.5, 0.8, 1]),
+    workEveryMs: oneOf(random, [30, 100]),
+    restoreMs: oneOf(random, [0, 30, 300]),
+    ...(takesSnapshots ? {} : { snapshotThreshold: 1_000_000, trailingLogs: 1_000_000 }),
+  };
+}
+
+/** Returns the options of a run in which an operator maintains the cluster under random faults. */
+export function operatorRun(seed: number): SimulationOptions {
+  const random = randomStreams(seed)('operator run');
+  const faults = [...drawSwarm(random, FAULTS).kinds, ...RESTARTS];
+  const profile = drawCluster(random);
+  // With more frequent faults, few procedures would finish.
+  const faultIntervalMs = oneOf(random, [150, 300, 600]);
+  return { seed, hasOperator: true, durationMs: DURATION_MS, faults, faultIntervalMs, profile };
+}

@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { describeFailure, runSimulation } from '../simulator.ts';
+import { operatorRun } from './operator-runs.ts';
+
+/** Trace lines that show a procedure, or a fault that is aimed at one. */
+const EXPECTED = [
+  /operator requests add-voter/,
+  /operator requests unchecked add-voter n\d,n\d/,
+  /gets an empty disk/,
+  /operator restores a backup/,
+  /operator recovers the cluster/,
+  /after readmission of/,
+  /after replay of/,
+];
+
+it('reaches every kind of history without a violation', async () => {
+  let missing = EXPECTED;
+  for (let seed = 1; seed <= 30 && missing.length > 0; seed += 1) {
+    const result = await runSimulation({ ...operatorRun(seed), traceLines: 100_000 });
+    expect(result.violation, describeFailure(result)).toBeNull();
+    missing = missing.filter((pattern) => !result.trace.some((line) => pattern.test(line)));
+  }
+  expect(missing).toEqual([]);
+});

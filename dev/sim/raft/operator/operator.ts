@@ -1,0 +1,235 @@
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import type { Future } from '../../../../raft/future.ts';
+import type { RaftNode } from '../../../../raft/node.ts';
+import type { MemberChangeKind } from '../../../../testing/sim/checker/member-changes.ts';
+import { isMember, isVoter } from '../../../../testing/sim/checker/reference-rules.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import { UNLIMITED } from '../clients/calls.ts';
+import { newUserState } from '../clients/user-restore.ts';
+import { findSurvivor, type Recoveries } from './recoveries.ts';
+
+/** A procedure in progress. It yields the number of milliseconds to wait before its next step. */
+type Steps<Result = void> = Generator<number, Result, void>;
+
+/** How often the operator checks whether a call has returned. */
+const POLL_MS = 5;
+const RETRY_MS = 40;
+const MAX_ATTEMPTS = 10;
+/** The longest time that the operator leaves a server down. */
+const MAX_DOWN_MS = 600;
+/** Distinguishes this operator's backups from those of clients and scripts. */
+const FIRST_BACKUP_NUMBER = -1000;
+
+/**
+ * Performs random maintenance procedures, one after another, while faults are injected
+ * independently. A disk is emptied only after its server has been removed, or in a recovery.
+ */
+export class Operator {
+  readonly #cluster: SupervisedCluster;
+  readonly #random: Random;
+  readonly #recoveries: Recoveries;
+  #backupNumber = FIRST_BACKUP_NUMBER;
+
+  constructor(cluster: SupervisedCluster, random: Random, recoveries: Recoveries) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#recoveries = recoveries;
+  }
+
+  /** Starts working. The operator stops with the faults, even in the middle of a procedure. */
+  start(): void {
+    const steps = this.#work();
+    const resume = (): void => this.#cluster.later(steps.next().value, resume);
+    resume();
+  }
+
+  *#work(): Steps<never> {
+    const random = this.#random;
+    // As with faults, each run uses a subset, so that some runs repeat one procedure many times.
+    const optional = [this.#shrink, this.#restart, this.#transfer, this.#restore, this.#recover];
+    const enabled = optional.filter(() => random.next() < 0.5);
+    for (;;) {
+      yield randomInteger(random, 1, oneOf(random, [10, 100, 300]));
+      if (this.#cluster.newestLeader() === undefined) continue;
+      yield* oneOf(random, [this.#grow, this.#replace, this.#replace, ...enabled]).call(this);
+    }
+  }
+
+  /** Adds or promotes one or two servers. */
+  *#grow(): Steps {
+    const voters = this.#serversThat(isVoter);
+    yield* this.#add(this.#oneOrTwoOf(this.#cluster.nodes.filter((one) => !voters.includes(one))));
+  }
+
+  /** Removes every server but one. Some are emptied, and the others keep running. */
+  *#shrink(): Steps {
+    const last = oneOf(this.#random, this.#serversThat(isVoter));
+    for (const node of this.#serversThat(isMember)) {
+      if (node === last) continue;
+      if (!(yield* this.#remove(node))) return;
+      if (this.#random.next() < 0.5) this.#empty(node);
+    }
+  }
+
+  /** Removes one or two servers, empties their disks, and adds them again under the same IDs. */
+  *#replace(): Steps {
+    if (this.#serversThat(isVoter).length === 1) yield* this.#grow();
+    const emptied: SimNode[] = [];
+    for (const node of this.#oneOrTwoOf(this.#cluster.nodes)) {
+      if ((yield* this.#remove(node)) && this.#empty(node)) emptied.push(node);
+    }
+    yield* this.#add(emptied);
+  }
+
+  /** Restarts the members in turn, without waiting for them to catch up. */
+  *#restart(): Steps {
+    for (const node of this.#serversThat(isMember)) {
+      this.#note(`restarts ${node.id}`);
+      this.#cluster.crash(node, 'kill', randomInteger(this.#random, 1, 50));
+      yield randomInteger(this.#random, 1, 200);
+    }
+  }
+
+  *#transfer(): Steps {
+    this.#note('transfers leadership');
+    yield* this.#onLeader((raft) => succeeds(raft.leadershipTransfer()));
+  }
+
+  /** Restores a backup, and repeats the restore for as long as its outcome is unknown. */
+  *#restore(): Steps {
+    const { checker } = this.#cluster.world;
+    do {
+      this.#note('restores a backup');
+      this.#backupNumber -= 1;
+      yield* this.#onLeader(async (raft) => {
+        const { index, restore } = await newUserState(raft, checker, this.#backupNumber);
+        const isRestored = await succeeds(restore(UNLIMITED));
+        if (isRestored) checker.facts.acknowledge(index);
+        return isRestored;
+      });
+      yield RETRY_MS;
+    } while (checker.facts.restoresInDoubt.size > 0);
+  }
+
+  /** Stops every server, recovers one as the sole voter, and empties the others. */
+  *#recover(): Steps {
+    const cluster = this.#cluster;
+    for (const node of cluster.nodes) cluster.crash(node, 'power-loss', RETRY_MS);
+    const survivor = findSurvivor(cluster, this.#random);
+    if (survivor === undefined) return;
+    this.#note(`recovers the cluster from ${survivor.id}`);
+    this.#recoveries.request(survivor);
+    for (const node of cluster.nodes) if (node !== survivor) this.#replaceDisk(node);
+    while (!survivor.isLeader) yield POLL_MS;
+  }
+
+  /** Adds servers concurrently, and retries if any of them is not added. */
+  *#add(nodes: readonly SimNode[]): Steps {
+    if (nodes.length === 0) return;
+    const kind = this.#random.next() < 0.8 ? 'add-voter' : 'add-nonvoter';
+    const unchecked = this.#random.next() < 0.5;
+    const { uncheckedVoters } = this.#cluster.world.checker.facts;
+    if (unchecked && kind === 'add-voter') for (const { id } of nodes) uncheckedVoters.add(id);
+    yield* this.#change(kind, nodes, unchecked);
+  }
+
+  /** Returns true once the removal is committed. */
+  *#remove(node: SimNode): Steps<boolean> {
+    const voters = this.#serversThat(isVoter);
+    if (voters.length === 1 && voters.includes(node)) return false;
+    return yield* this.#change('remove', [node], false);
+  }
+
+  /** Requests a membership change for each server. Returns true if all of them were committed. */
+  *#change(kind: MemberChangeKind, nodes: readonly SimNode[], unchecked: boolean): Steps<boolean> {
+    const { checker } = this.#cluster.world;
+    const change = async (raft: RaftNode, leader: SimNode, { id, address }: SimNode) => {
+      const add = kind === 'add-voter' ? raft.addVoter : raft.addNonvoter;
+      const future =
+        kind === 'remove' ? raft.removeServer(id) : add.call(raft, id, address, 0, { unchecked });
+      const isCommitted = await succeeds(future);
+      if (isCommitted) checker.changed(leader, { kind, id, index: future.index() });
+      return isCommitted;
+    };
+    const changeAll = async (raft: RaftNode, leader: SimNode): Promise<boolean> => {
+      const results = await Promise.all(nodes.map((node) => change(raft, leader, node)));
+      return !results.includes(false);
+    };
+    for (let left = randomInteger(this.#random, 1, MAX_ATTEMPTS); left > 0; left -= 1) {
+      this.#note(`requests ${unchecked ? 'unchecked ' : ''}${kind} ${nodes.map(({ id }) => id)}`);
+      if (yield* this.#onLeader(changeAll)) return true;
+      yield RETRY_MS;
+    }
+    return false;
+  }
+
+  /** Empties a removed server's disk. Returns false if that is not safe yet. */
+  #empty(node: SimNode): boolean {
+    if (this.#isCountedOn(node)) return false;
+    this.#replaceDisk(node);
+    return true;
+  }
+
+  /**
+   * True if a server that has missed the removal still counts `node` as a voter. To that server,
+   * emptying `node` is emptying a voter, which is unsafe. A server that is replaying old
+   * configurations is not considered, because it must not act on them.
+   */
+  #isCountedOn(node: SimNode): boolean {
+    const { facts } = this.#cluster.world.checker;
+    return this.#cluster.nodes.some((other) => {
+      if (other === node || facts.isReplaying(other)) return false;
+      const configurations = facts
+        .configurationsOf(other)
+        .map(({ configuration }) => configuration);
+      const [latest] = configurations;
+      const mayCampaign = configurations.some((one) => isVoter(one, other.id));
+      return mayCampaign && latest !== undefined && isVoter(latest, node.id);
+    });
+  }
+
+  /** Gives a server an empty disk. It sometimes comes back only after it has been added again. */
+  #replaceDisk(node: SimNode): void {
+    this.#cluster.world.checker.facts.uncheckedVoters.delete(node.id);
+    node.wipe('kill');
+    node.start();
+    if (this.#random.next() < 0.5) return;
+    this.#cluster.crash(node, 'kill', randomInteger(this.#random, 1, MAX_DOWN_MS));
+  }
+
+  /** Waits for a leader and makes a call in its process. Returns false if it fails or the process dies. */
+  *#onLeader(call: (raft: RaftNode, leader: SimNode) => Promise<boolean>): Steps<boolean> {
+    while (this.#cluster.newestLeader() === undefined) yield POLL_MS;
+    const leader = this.#cluster.newestLeader();
+    if (!leader?.process || !leader.raft) return false;
+    const { process, raft } = leader;
+    let result: boolean | null = null;
+    process.deliver(0, async () => {
+      result = await call(raft, leader);
+    });
+    while (result === null && process.isAlive) yield POLL_MS;
+    return result ?? false;
+  }
+
+  /** Returns the servers that have a role in the leader's configuration. */
+  #serversThat(hasRole: typeof isVoter): SimNode[] {
+    const members = this.#cluster.newestLeader()?.raft?.getConfiguration().configuration();
+    return this.#cluster.nodes.filter(({ id }) => members !== undefined && hasRole(members, id));
+  }
+
+  #oneOrTwoOf(nodes: readonly SimNode[]): SimNode[] {
+    const first = oneOf(this.#random, nodes);
+    const second = this.#random.next() < 0.4 ? oneOf(this.#random, nodes) : first;
+    return nodes.filter((node) => node === first || node === second);
+  }
+
+  #note(text: string): void {
+    this.#cluster.world.write?.('--', `the operator ${text}`);
+  }
+}
+
+async function succeeds(future: Future): Promise<boolean> {
+  return (await future.error()) === null;
+}

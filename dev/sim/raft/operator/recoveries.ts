@@ -1,0 +1,62 @@
+import { silentLogger } from '../../../../internal/log/logger.ts';
+import type { Random } from '../../../../internal/random.ts';
+import { Configuration } from '../../../../raft/configuration.ts';
+import { recoverCluster } from '../../../../raft/recover-cluster.ts';
+import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
+import { endOf, isUpToDate } from '../../../../testing/sim/checker/reference-rules.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import { SimFSM } from '../../../../testing/sim/world/sim-fsm.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+
+/**
+ * Picks a server of a stopped cluster that has the most up-to-date log and the newest term, if
+ * there is one. Recovering it loses no committed entry and reuses no term, so the invariants
+ * continue to apply.
+ */
+export function findSurvivor({ nodes }: SupervisedCluster, random: Random): SimNode | undefined {
+  const termOf = ({ stableDisk }: SimNode): number => stableDisk.durable.number('CurrentTerm');
+  const isAtLeastAsNew = (one: SimNode, other: SimNode): boolean =>
+    termOf(one) >= termOf(other) && isUpToDate(endOf(one.disk.durable), endOf(other.disk.durable));
+  const candidates = nodes.filter((one) => nodes.every((other) => isAtLeastAsNew(one, other)));
+  // A cluster that is recovered before it has an ID never gets one, which the final checks reject.
+  return oneOf(
+    random,
+    candidates.filter(({ knowsCluster }) => knowsCluster),
+  );
+}
+
+function aloneIn({ id, address }: SimNode): Configuration {
+  return new Configuration([{ id, address }]);
+}
+
+/** Runs `recoverCluster` before a server starts, when the operator has asked for it. */
+export class Recoveries {
+  readonly #requested = new Set<SimNode>();
+
+  /** Makes `node` the sole voter at its next start. An interrupted recovery is repeated. */
+  request(node: SimNode): void {
+    this.#requested.add(node);
+    const { index } = endOf(node.disk.durable);
+    node.world.checker.recovering(node, { index, configuration: aloneIn(node) });
+  }
+
+  /** True if `node` must be recovered before it starts. */
+  isRequested(node: SimNode): boolean {
+    return this.#requested.has(node);
+  }
+
+  /** Recovers `node` in its starting process. */
+  async perform(node: SimNode, parts: NodeDependencies): Promise<void> {
+    const { config, logs, stable, snaps, trans } = parts;
+    const { checker } = node.world;
+    // Recovery also applies uncommitted entries, so it can reach states that no server has had.
+    const fsm = new SimFSM(
+      { applied: (_log, state) => checker.replayed(state), restored() {} },
+      null,
+    );
+    const quiet = { logger: silentLogger, ...config };
+    await recoverCluster(quiet, fsm, logs, stable, snaps, trans, aloneIn(node));
+    this.#requested.delete(node);
+  }
+}
