@@ -32,6 +32,7 @@ import {
   toleratesBlockingRestores,
 } from './clients/user-restore.ts';
 import { Workload } from './clients/workload.ts';
+import { IdleOperator } from './idle-operator.ts';
 import { Neighbours } from './neighbours.ts';
 import { Operator } from './operator/operator.ts';
 import { hasOperator, operatorFaultTiming, operatorRun } from './operator/operator-runs.ts';
@@ -223,10 +224,25 @@ class Simulation {
     const limitMs = this.#progressLimitMs();
     restoreAgain(this.#cluster, this.#longestElectionTimeoutMs() / 10);
     if (isCertain() || (await this.#waitWithProgress(isCertain, limitMs)))
-      await this.#checkConvergence();
+      await this.#checkLiveness();
     else if (!cannotRestoreAgain(this.#cluster)) {
       this.#checker.violated('liveness', `no restore succeeded in ${limitMs} ms without faults`);
     }
+  }
+
+  /**
+   * Runs both liveness checks. Either can repair a state in which the other would fail, one with a
+   * write and the other with elections, so the seed decides their order.
+   */
+  async #checkLiveness(): Promise<void> {
+    const operator = new IdleOperator(this.#cluster, {
+      electionTimeoutMs: this.#longestElectionTimeoutMs(),
+      sleep: (ms) => this.#until(() => false, ms),
+      waitFor: (isDone) => this.#waitWithProgress(isDone, this.#progressLimitMs()),
+    });
+    const checks = [() => operator.check(), () => this.#checkConvergence()];
+    if (this.#cluster.world.randomFor('liveness').next() < 0.5) checks.reverse();
+    for (const check of checks) await check();
   }
 
   /** Checks that the cluster elects a leader, commits a new command and converges. */

@@ -206,9 +206,7 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
     const alone = { spares: 0, memberChanges: false, userRestores: false, oldNodes: false };
     return Object.assign(profile, alone);
   }
-  // A node that applied a restore which never reached a quorum is lost, so membership changes must
-  // not leave the cluster dependent on its vote.
-  return profile.memberChanges ? Object.assign(profile, { userRestores: false }) : profile;
+  return profile;
 }
 
 /**

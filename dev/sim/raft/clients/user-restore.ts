@@ -106,6 +106,7 @@ export function restoreAgain(cluster: SupervisedCluster, everyMs: number): void 
 /**
  * True if the leader rejects every restore with `ERR_RESTORE_TOO_EARLY`, as Go does: it does not
  * know that its configuration is committed, and at least half the voters have interrupted restores.
+ * This does not excuse a leader that appended the configuration itself, after checking its quorum.
  */
 export function cannotRestoreAgain(cluster: SupervisedCluster): boolean {
   const leader = cluster.newestLeader();
@@ -113,6 +114,7 @@ export function cannotRestoreAgain(cluster: SupervisedCluster): boolean {
   if (!leader?.raft || newest === undefined) return false;
   if (leader.raft.commitIndex() >= newest.index) return false;
   const log = leader.disk.issued;
+  if (log.termAt(newest.index) === leader.raft.currentTerm()) return false;
   const voters = votersOf(newest.configuration).map(({ id }) => id);
   const interrupted = cluster.nodes
     .filter(({ id }) => voters.includes(id))

@@ -1,0 +1,165 @@
+import { votersOf } from '../../../raft/configuration.ts';
+import { hasCode } from '../../../raft/errors.ts';
+import type { Future } from '../../../raft/future.ts';
+import type { RaftNode } from '../../../raft/node.ts';
+import { isVoter } from '../../../testing/sim/checker/reference-rules.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+
+/**
+ * The pause before a failed membership change is retried, in election timeouts. It is long enough
+ * for a removed server to start another election, as between the attempts of a real join loop.
+ */
+const CHANGE_RETRY_TIMEOUTS = 6;
+/** The number of calls that a membership change may take. */
+const MAX_CHANGE_CALLS = 5;
+/** The number of calls that a transfer may take, with an election timeout between them. */
+const MAX_TRANSFER_CALLS = 20;
+
+/** How the check waits. */
+export interface IdleTiming {
+  /** The longest election timeout of any server. */
+  readonly electionTimeoutMs: number;
+  /** Advances virtual time by `ms`. */
+  sleep(ms: number): Promise<unknown>;
+  /** Runs until `isDone`. Returns false if the cluster stops making progress first. */
+  waitFor(isDone: () => boolean): Promise<boolean>;
+}
+
+/** Something that an operator asks the leader to do. */
+interface Operation {
+  /** Completes the sentence "an idle cluster could not ...". */
+  readonly what: string;
+  readonly maxCalls: number;
+  readonly retryMs: number;
+  call(raft: RaftNode): Future<unknown>;
+  /** Judges the result of a call. */
+  isDone(error: Error | null): boolean;
+}
+
+/**
+ * Checks that a cluster without faults and without client writes can transfer leadership to every
+ * voter, add a server and remove one. A write would hide a leader that learns about its followers
+ * only by sending them new entries.
+ */
+export class IdleOperator {
+  readonly #cluster: SupervisedCluster;
+  readonly #timing: IdleTiming;
+
+  constructor(cluster: SupervisedCluster, timing: IdleTiming) {
+    this.#cluster = cluster;
+    this.#timing = timing;
+  }
+
+  /** Runs the operations, and reports the first one that fails as a liveness violation. */
+  async check(): Promise<void> {
+    const random = this.#cluster.world.randomFor('idle operator');
+    for (const voter of await this.#voters()) await this.#transferTo(voter);
+    const newcomer = oneOf(random, await this.#nonvoters());
+    if (newcomer !== undefined) await this.#add(newcomer);
+    const leaving = oneOf(random, await this.#removableFollowers());
+    if (leaving === undefined) return;
+    await this.#remove(leaving);
+    if (newcomer === undefined) await this.#add(leaving);
+  }
+
+  async #transferTo(target: SimNode): Promise<void> {
+    if (target === this.#cluster.newestLeader()) return;
+    await this.#perform({
+      what: `transfer leadership to ${target.id}`,
+      maxCalls: MAX_TRANSFER_CALLS,
+      retryMs: this.#timing.electionTimeoutMs,
+      call: (raft) => raft.leadershipTransferToServer(target.id, target.address),
+      isDone: () => target === this.#cluster.newestLeader(),
+    });
+  }
+
+  #add(node: SimNode): Promise<void> {
+    return this.#perform({
+      what: `add ${node.id}`,
+      maxCalls: MAX_CHANGE_CALLS,
+      retryMs: CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs,
+      call: (raft) => raft.addVoter(node.id, node.address),
+      isDone: (error) => error === null || needsReset(node, error),
+    });
+  }
+
+  #remove({ id }: SimNode): Promise<void> {
+    return this.#perform({
+      what: `remove ${id}`,
+      maxCalls: MAX_CHANGE_CALLS,
+      retryMs: CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs,
+      call: (raft) => raft.removeServer(id),
+      isDone: (error) => error === null,
+    });
+  }
+
+  async #perform({ what, maxCalls, retryMs, call, isDone }: Operation): Promise<void> {
+    const { checker, write } = this.#cluster.world;
+    let error: Error | null = null;
+    for (let calls = 0; calls < maxCalls && checker.violation === null; calls += 1) {
+      write?.('--', `the operator tries to ${what}`);
+      error = await this.#callLeader(call);
+      // A transfer resolves before its target has won the election.
+      await this.#leader();
+      if (isDone(error)) return;
+      await this.#timing.sleep(retryMs);
+    }
+    const reason = error?.message ?? 'another server was elected';
+    checker.violated('liveness', `an idle cluster could not ${what}: ${reason}`);
+  }
+
+  async #callLeader(call: Operation['call']): Promise<Error | null> {
+    const { process, raft } = (await this.#leader()) ?? {};
+    if (!process || !raft) return new Error('there is no leader');
+    const results: (Error | null)[] = [];
+    process.deliver(0, async () => void results.push(await call(raft).error()));
+    await this.#timing.waitFor(() => results.length > 0 || !process.isAlive);
+    const [result = new Error('the call did not settle')] = results;
+    return result;
+  }
+
+  async #leader(): Promise<SimNode | undefined> {
+    await this.#timing.waitFor(() => this.#cluster.newestLeader() !== undefined);
+    return this.#cluster.newestLeader();
+  }
+
+  /**
+   * Returns the voters that are not lost, starting with the one that the leader knows least about.
+   * Only the first transfer finds the cluster unchanged, because each new leader appends a no-op.
+   */
+  async #voters(): Promise<SimNode[]> {
+    const raft = (await this.#leader())?.raft;
+    if (!raft) return [];
+    const configuration = raft.getConfiguration().configuration();
+    const { followers } = raft.status();
+    const matchIndexOf = ({ id }: SimNode): number =>
+      followers.find((follower) => follower.id === id)?.matchIndex ?? raft.lastIndex();
+    return this.#cluster.nodes
+      .filter(({ id, isLost }) => !isLost && isVoter(configuration, id))
+      .sort((one, other) => matchIndexOf(one) - matchIndexOf(other));
+  }
+
+  /** Returns the servers that could become voters, whether or not they are members. */
+  async #nonvoters(): Promise<SimNode[]> {
+    const voters = await this.#voters();
+    return this.#cluster.nodes.filter((node) => !node.isLost && !voters.includes(node));
+  }
+
+  /** Returns the voting followers, or none if the lost voters would then prevent a quorum. */
+  async #removableFollowers(): Promise<SimNode[]> {
+    const voters = await this.#voters();
+    const leader = this.#cluster.newestLeader();
+    if (!leader?.raft) return [];
+    const remaining = votersOf(leader.raft.getConfiguration().configuration()).length - 1;
+    return 2 * (voters.length - 1) > remaining ? voters.filter((node) => node !== leader) : [];
+  }
+}
+
+/** True if the leader refuses a server's data, and no cluster ID could have proved its origin. */
+function needsReset(node: SimNode, error: Error): boolean {
+  const mayLackClusterID = node.world.profile.oldNodes || !node.knowsCluster;
+  const isRefused = hasCode(error, 'ERR_SERVER_NOT_READY') && error.message.includes('reset DIR');
+  return mayLackClusterID && isRefused;
+}
