@@ -8,10 +8,17 @@ import {
   newLeader,
   newNode,
   peerOf,
+  runPosted,
+  server,
+  singleEffect,
   step,
   stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
+import { change, establishedLeader } from '../../../dev/fixtures/new-server.ts';
+import { Configuration, hasVote, ServerSuffrage } from '../../configuration.ts';
 import { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../node-state.ts';
 
 it('advances the match index only for the acknowledged request, not others in flight', () => {
   const node = newNode();
@@ -42,6 +49,43 @@ it('backs off after sending a snapshot that the follower already had', () => {
     return peer.backingOff;
   };
   expect([pausesAfterSnapshot(), pausesAfterSnapshot()]).toEqual([false, true]);
+});
+
+describe('an idle leader that lost the reply to a snapshot of its whole log', () => {
+  /** Returns the effects of the follower's reply to the next, empty request. */
+  function probe(node: NodeState): Effects {
+    const peer = peerOf(node, 'c');
+    Object.assign(peer, { state: 'snapshot', snapshotIndex: 2, nextIndex: 1, sending: false });
+    const sent = { peer, epoch: peer.epoch, round: 1, index: 2, sentAtMs: 0, receivedAtMs: 0 };
+    const outcome = { error: new Error('i/o timeout') };
+    stepPeerLoop(node, { kind: 'snapshotReply', ...sent, outcome });
+    const retry = stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'retry' });
+    const request = singleEffect(retry, 'sendAppend');
+    expect(request).toMatchObject({ prevIndex: 2, first: 3, last: 2 });
+    markSent(node, request);
+    return appendReplied(node, request, { lastLog: 2 });
+  }
+
+  it('transfers leadership to that follower', () => {
+    const node = establishedLeader();
+    step(node, { kind: 'transfer', target: server('c'), requestID: 5 });
+    expect(singleEffect(probe(node), 'sendTimeoutNow').id).toBe('c');
+  });
+
+  it('promotes that follower', () => {
+    const servers = [server('a'), server('b'), server('c', ServerSuffrage.Nonvoter)];
+    const node = establishedLeader(new Configuration(servers));
+    change(node, 'c');
+    runPosted(node, probe(node));
+    expect(hasVote(node.configurations.latest, 'c')).toBe(true);
+  });
+
+  it('repeats the former members, which the snapshot does not list', () => {
+    const node = establishedLeader();
+    node.formerMembers.add({ id: 'd', address: 'd:1', removedAt: 1, held: null });
+    const { entries } = singleEffect(runPosted(node, probe(node)), 'startAppend');
+    expect(entries).toMatchObject([{ data: node.formerMembers.encode() }]);
+  });
 });
 
 describe('backoff after an InstallSnapshot timeout', () => {

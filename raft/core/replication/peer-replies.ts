@@ -128,9 +128,12 @@ function onAppendAccepted(node: NodeState, sent: InputOf<'appendReply'>, out: Ef
   peer.failures = 0;
   confirmByReplication(node, peer, sent.round, out);
   if (peer.state === 'probe') peer.state = 'pipeline';
-  // For a joining server, an empty request counts too, because it may already have every entry.
-  if (sent.count > 0 || peer.joining !== null) {
-    advanceMatchIndex(peer, sent.prevIndex + sent.count, out);
+  // Unlike in Go, an empty request counts too. The follower may already have every entry, for
+  // example from a snapshot whose reply was lost.
+  const missedSnapshotReply = peer.matchIndex < peer.snapshotIndex;
+  advanceMatchIndex(peer, sent.prevIndex + sent.count, out);
+  if (missedSnapshotReply && peer.matchIndex >= peer.snapshotIndex) {
+    repeatFormerMembers(node, peer, out);
   }
   maybeSendTimeoutNow(node, peer, sent.round, out);
 }
@@ -211,12 +214,15 @@ export const onSnapshotReply: PeerHandler<'snapshotReply'> = (node, sent, out) =
   if (!isNew) return backOff(peer, out);
   peer.failures = 0;
   sendNow(node, peer, out);
+  repeatFormerMembers(node, peer, out);
+};
+
+/** Repeats the former members, because a snapshot may have replaced the entries that list them. */
+function repeatFormerMembers(node: NodeState, { leadership }: Progress, out: Effects): void {
   if (node.formerMembers.list.length === 0) return;
-  // The snapshot may have replaced the entries that record former members.
-  const { leadership } = peer;
   leadership.mustAnnounce = true;
   out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
-};
+}
 
 /**
  * Records that the peer is alive as of its reply, as Go does. Dating contact from the request would

@@ -404,12 +404,12 @@ describe('advancing the commit index', () => {
   });
 
   // Covers S87
-  it('does not count a reply to an empty request', () => {
+  it('counts a reply to an empty request only up to its previous entry', () => {
     const { node, leadership, peer, first } = leader();
     stepPeerLoop(node, { kind: 'appended', leadership, index: 2 });
     appendReplied(node, { ...first, last: first.first - 1 }, {});
-    expect(leadership.commitment.matchIndexOf('b')).toBe(0);
-    expect(peer.matchIndex).toBe(0);
+    expect([peer.matchIndex, leadership.commitment.matchIndexOf('b')]).toEqual([1, 1]);
+    expect(leadership.commitment.commitIndex).toBe(0);
   });
 });
 
