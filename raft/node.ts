@@ -229,9 +229,10 @@ export interface RaftNode {
    * down, and shuts down unless `shutdownOnRemove` is false. Requires protocol version 2 or later.
    * See {@link RaftNode.addVoter} for parameters and errors. Go: `Raft.RemoveServer`.
    *
-   * Unlike in Go, the leader first sends heartbeats. Unless a quorum of the remaining voters
-   * responds within an election timeout, the call fails with `ERR_NO_QUORUM` and changes nothing.
-   * To skip this check, pass `{ unchecked: true }` as the timeout.
+   * Unlike in Go, the leader first checks that the remaining voters can commit the change. Within
+   * an election timeout, a quorum of them must respond to a heartbeat and have accepted an entry of
+   * the leader's term. Otherwise, the call fails with `ERR_NO_QUORUM` and changes nothing. To skip
+   * this check, pass `{ unchecked: true }` as the timeout.
    */
   removeServer(
     id: ServerID,

@@ -91,8 +91,9 @@ export const onChangeConfiguration: Handler<'changeConfiguration'> = (
 };
 
 /**
- * Removes or demotes a voter once a majority of the remaining voters has replied, or fails after an
- * election timeout. Runs on each voter's first reply and on each lease check. Go has no equivalent.
+ * Removes or demotes a voter once a majority of the remaining voters could commit the change, or
+ * fails after an election timeout. Runs on each voter's first reply, when a voter first accepts an
+ * entry of this term, and on each lease check. Go has no equivalent.
  */
 export const onDecideRemoval: Handler<'decideRemoval'> = (node, { removal }, now, out) => {
   const { leadership } = node;

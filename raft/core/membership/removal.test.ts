@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
+  ackFrom,
   checkLease,
   commitWith,
   effectsOfKind,
@@ -16,7 +17,7 @@ import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import { acceptsConfigurationChange } from './membership.ts';
 
-/** The leader a, which has just heard from b and c. */
+/** The leader a, which has just heard from b and c. Only b has acknowledged its no-op. */
 function leader(): NodeState {
   const node = newNode({ servers: voters('a', 'b', 'c') });
   for (const beat of effectsOfKind(elect(node).out, 'sendHeartbeat')) heartbeatReplied(node, beat);
@@ -54,12 +55,38 @@ describe.each([Command.RemoveServer, Command.DemoteVoter])(
 
     it('does not count the leader when it is the target', () => {
       const node = leader();
+      ackFrom(node, 'c', 2);
       const beats = effectsOfKind(requestChange(node, 'a'), 'sendHeartbeat');
       const kept = beats.map((beat) => {
         runPosted(node, heartbeatReplied(node, beat));
         return isVoter(node, 'a');
       });
       expect(kept).toEqual([true, false]);
+    });
+
+    it('does not count a voter that replies but has accepted no entry of this term', () => {
+      const node = leader();
+      ackFrom(node, 'c', 1);
+      const replied = heartbeatReplied(
+        node,
+        singleEffect(requestChange(node, 'b'), 'sendHeartbeat'),
+      );
+      const { error } = singleEffect(
+        runPosted(node, replied, node.config.electionTimeoutMs),
+        'fail',
+      );
+      expect(error).toMatchObject({ code: 'ERR_NO_QUORUM' });
+      expect(error.message).toContain("No entry of this leader's term has been accepted by c");
+      expect(isVoter(node, 'b')).toBe(true);
+    });
+
+    it('proceeds as soon as a slower voter acknowledges a new leader’s no-op', () => {
+      const node = leader();
+      const beat = singleEffect(requestChange(node, 'b'), 'sendHeartbeat');
+      runPosted(node, heartbeatReplied(node, beat));
+      expect(isVoter(node, 'b')).toBe(true);
+      ackFrom(node, 'c', 2);
+      expect(isVoter(node, 'b')).toBe(false);
     });
 
     it('changes nothing after the caller cancels', () => {

@@ -43,24 +43,40 @@ export function startQuorumCheck(
   return removal;
 }
 
-/** Returns null once a majority of the remaining voters has replied, and an error until then. */
+/**
+ * Returns null once a majority of the remaining voters could commit the change, and an error until
+ * then. A voter counts if it has replied and has accepted an entry of this term. A reply alone is
+ * not enough: a voter that diverged in an interrupted restore accepts heartbeats, but no entries.
+ */
 export function removalQuorumError(
   node: NodeState,
   leadership: Leadership,
   removal: Removal,
 ): RaftError | null {
   const remaining = remainingVoters(node, removal);
-  const silent = remaining.filter(
-    (id) => id !== node.self.id && (leadership.peers.get(id)?.confirmedRound ?? 0) <= removal.round,
-  );
+  const silent: ServerID[] = [];
+  const behind: ServerID[] = [];
+  for (const id of remaining) {
+    if (id === node.self.id) continue;
+    const peer = leadership.peers.get(id);
+    if (peer === undefined || peer.confirmedRound <= removal.round) silent.push(id);
+    else if (peer.matchIndex < leadership.commitment.startIndex) behind.push(id);
+  }
   const needed = majorityOf(remaining.length);
-  const got = remaining.length - silent.length;
+  const got = remaining.length - silent.length - behind.length;
   if (got >= needed) return null;
-  const text =
+  const sentences = [
     `cannot remove or demote ${removal.change.serverID}: expected ${needed} of the ` +
-    `${remaining.length} remaining voters to respond, got ${got}. ` +
-    `Start or remove ${silent.join(', ')} first`;
-  return new RaftError('ERR_NO_QUORUM', text);
+      `${remaining.length} remaining voters to respond and accept entries, got ${got}`,
+  ];
+  if (silent.length > 0) sentences.push(`Start or remove ${silent.join(', ')} first`);
+  if (behind.length > 0) {
+    sentences.push(
+      `No entry of this leader's term has been accepted by ${behind.join(', ')}: retry after ` +
+        'catch-up, or restore again if a restore was interrupted',
+    );
+  }
+  return new RaftError('ERR_NO_QUORUM', sentences.join('. '));
 }
 
 function remainingVoters(node: NodeState, { change }: Removal): ServerID[] {

@@ -150,6 +150,11 @@ function confirmByReplication(node: NodeState, peer: Progress, round: number, ou
 /** Records that the follower has durably stored all entries up to `index`. */
 function advanceMatchIndex(peer: Progress, index: number, out: Effects): void {
   const { leadership } = peer;
+  const { removal } = leadership;
+  const { startIndex } = leadership.commitment;
+  if (removal !== null && peer.matchIndex < startIndex && index >= startIndex) {
+    out.push({ kind: 'post', input: { kind: 'decideRemoval', removal } });
+  }
   if (index > peer.matchIndex) {
     peer.matchIndex = index;
     peer.matchRound = leadership.round;

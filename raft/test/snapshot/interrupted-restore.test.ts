@@ -96,3 +96,15 @@ it.each([
     await cluster.close();
   },
 );
+
+it('removes a diverged voter, but not a voter that the quorum would then lack', async () => {
+  const { cluster, leader, restored, followers } = await afterInterruptions(3, 1);
+  const { time } = cluster;
+  await time.pass(500);
+  for (const { id } of [leader, ...followers]) {
+    expect(await time.error(leader.raft.removeServer(id))).toMatchObject({ code: 'ERR_NO_QUORUM' });
+  }
+  for (const { id } of restored) await time.result(leader.raft.removeServer(id));
+  await applyMany(cluster, leader, 1);
+  await cluster.close();
+});
