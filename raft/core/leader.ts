@@ -41,8 +41,11 @@ export function endLeadership(node: NodeState, now: Now, out: Effects): void {
   node.leadership = null;
   node.lastContactMs = now.ms;
   out.cancelTimer('lease');
-  // These servers were not added yet, so the next leader has nothing to undo.
-  for (const catchUp of leadership.catchUps.values()) finishCatchUp(catchUp, ErrNotLeader, out);
+  for (const catchUp of leadership.catchUps.values()) {
+    // ErrNotLeader promises that nothing has changed.
+    const wasAdmitted = catchUp.peer.admittedIndex > 0;
+    finishCatchUp(catchUp, wasAdmitted ? ErrLeadershipLost : ErrNotLeader, out);
+  }
   if (leadership.removal !== null) out.fail(leadership.removal.requestID, ErrNotLeader);
   for (const peer of [...leadership.peers.values(), ...leadership.removedPeers]) {
     peer.hasEnded = true;

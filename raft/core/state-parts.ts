@@ -235,6 +235,11 @@ export class Progress {
    * log (`membership/new-server.ts`). Its replies do not count towards a quorum.
    */
   joining: 'verifying' | 'catching-up' | null = null;
+  /**
+   * The configuration entry that admitted this server although it has a newer term, or 0. That term
+   * does not depose the leader until the entry is committed.
+   */
+  admittedIndex = 0;
   /** The last entry to send to a removed server, so that it learns of its removal. */
   lastIndexToSend = Number.MAX_SAFE_INTEGER;
   /** True when replication to this server has ended. */
@@ -290,6 +295,8 @@ export interface CatchUp {
   lastError: Error | null;
   /** Why the server cannot be added; the main loop then ends the attempt. */
   failure: RaftError | null;
+  /** True if the server belongs to this cluster, but cannot catch up because its term is newer. */
+  hasNewerTerm: boolean;
   /** True while a `catchUp` input for this server is queued on the main loop. */
   reported: boolean;
 }

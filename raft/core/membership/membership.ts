@@ -5,6 +5,7 @@ import {
   ConfigurationChangeCommand,
   configurationChangeCommandToString,
   formatServers,
+  hasVote,
   inConfiguration,
   nextConfiguration,
   type Server,
@@ -134,12 +135,13 @@ function configurationAfter(
   }
 }
 
+/** Appends a configuration. The request, if any, resolves when the entry is committed. */
 function changeConfiguration(
   node: NodeState,
   leadership: Leadership,
   change: ConfigurationChange,
   next: Configuration,
-  requestID: RequestID,
+  requestID: RequestID | null,
   now: Now,
   out: Effects,
 ): void {
@@ -158,7 +160,7 @@ function changeConfiguration(
   const commitsAlone = change.unchecked === true && !hasOtherVoter(node);
   const index = dispatch(node, leadership, [proposal], now, out);
   if (commitsAlone) leadership.commitment.commitAlone(node.self.id, index);
-  out.push({ kind: 'bindEntry', requestID, index });
+  if (requestID !== null) out.push({ kind: 'bindEntry', requestID, index });
   if (leadership.commitment.setConfiguration(next)) {
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
   }
@@ -176,6 +178,7 @@ export const onCatchUp: Handler<'catchUp'> = (node, { catchUp }, now, out) => {
   const { leadership } = peer;
   if (node.leadership !== leadership || catchUpOf(peer) !== catchUp) return;
   catchUp.reported = false;
+  if (catchUp.hasNewerTerm) return admitWithNewerTerm(node, catchUp, now, out);
   const isReady = hasCaughtUp(node, catchUp, now);
   if (catchUp.failure !== null) {
     const what = change.command === ConfigurationChangeCommand.AddVoter ? 'voter' : 'nonvoter';
@@ -190,6 +193,37 @@ export const onCatchUp: Handler<'catchUp'> = (node, { catchUp }, now, out) => {
   // `updatePeers` now owns the peer of a new member, so its replication does not end here.
   finishCatchUp(catchUp, null, out);
 };
+
+/**
+ * Admits a server that has a newer term, such as a removed server without pre-vote. It rejects this
+ * leader, and only an election can raise the cluster's term. If the leader just stepped down, the
+ * next one would not contact the server, which would keep raising its term and defeat every retry.
+ * So the leader first commits the server as a nonvoter, or a voter's new address, and only then
+ * lets the server's term depose it.
+ */
+function admitWithNewerTerm(node: NodeState, catchUp: CatchUp, now: Now, out: Effects): void {
+  const { change, requestID } = catchUp;
+  const { leadership } = catchUp.peer;
+  if (leadership.transfer !== null) {
+    return finishCatchUp(catchUp, ErrLeadershipTransferInProgress, out);
+  }
+  if (isRemoved(node)) return finishCatchUp(catchUp, ErrNotLeader, out);
+  if (!acceptsConfigurationChange(node, catchUp)) {
+    const reason = 'it has a newer term, and another membership change or a restore is in progress';
+    return finishCatchUp(catchUp, serverNotReadyError(catchUp, `${reason}. Try again`), out);
+  }
+  finishCatchUp(catchUp, null, out);
+  // A voter that is added as a nonvoter keeps its vote, and changes only its address.
+  const admission = { ...change, command: ConfigurationChangeCommand.AddNonvoter };
+  const next = configurationAfter(node, admission, requestID, out);
+  if (next === null) return;
+  const mustPromote = !isNonvoter(catchUp) && !hasVote(next, change.serverID);
+  changeConfiguration(node, leadership, admission, next, mustPromote ? null : requestID, now, out);
+  const peer = leadership.peers.get(change.serverID);
+  if (peer !== undefined) peer.admittedIndex = node.configurations.latestIndex;
+  // The request stays open, and normally fails when the leader steps down.
+  if (mustPromote) startCatchUp(node, leadership, change, requestID, now, out);
+}
 
 /** Cancels a pending membership change, leaving the configuration unchanged. */
 export const onStopCatchUp: Handler<'stopCatchUp'> = (node, { requestID }, _now, out) => {

@@ -82,6 +82,7 @@ export function startCatchUp(
     lastContactMs: peer.lastContactMs,
     lastError: null,
     failure: null,
+    hasNewerTerm: false,
     reported: false,
   });
   if (!isNonvoter({ change })) {
@@ -187,6 +188,22 @@ function formerMemberAt(node: NodeState, peer: Progress, reply: Reply): FormerMe
   return isFormerMember(former, peer.server.address, reply.lastLog) ? former : undefined;
 }
 
+/**
+ * Returns true if a server that passed the checks has a newer term, and so must become a member
+ * before it can catch up. A member's log is overwritten without further checks. A former member
+ * whose log has grown since its removal may have formed its own cluster, so it is not admitted:
+ * the leader steps down, and the next attempt compares the logs.
+ */
+function mustAdmitFirst(node: NodeState, catchUp: CatchUp, reply: Reply | undefined): boolean {
+  const { peer, acknowledged } = catchUp;
+  if (reply === undefined || reply.term <= peer.leadership.term) return false;
+  if (node.config.protocolVersion < 2) return false; // Its log entries cannot list nonvoters.
+  if (acknowledged !== null || isFromThisCluster(node, reply)) return true;
+  const former = formerMemberAt(node, peer, reply);
+  if (former === undefined || reply.kind !== 'AppendEntriesResponse') return false;
+  return former.held === null || reply.lastLog <= former.removedAt;
+}
+
 function hasUnverifiedData(node: NodeState, peer: Progress, reply: Reply): boolean {
   if (peer.joining === null || isFromThisCluster(node, reply)) return false;
   return reply.kind === 'AppendEntriesResponse' && reply.lastLog > 0;
@@ -222,7 +239,7 @@ function foreignDataReason(evidence: string): string {
 }
 
 /**
- * Checks a reply before the replication handlers see it. Returns false if it fails the catch-up: a
+ * Checks a reply before the replication handlers see it. Returns false if it ends the catch-up: a
  * non-member's reply must not depose the leader or cause that server's log to be truncated.
  */
 export function checkCatchUpReply(
@@ -238,8 +255,9 @@ export function checkCatchUpReply(
   if (outcome.error !== undefined || !isHeartbeat) catchUp.lastError = outcome.error ?? null;
   if (catchUp.peer.joining === null) return true;
   const reason = joinRejectionReason(node, catchUp, input, outcome);
-  if (reason === null) return true;
-  catchUp.failure = serverNotReadyError(catchUp, reason);
+  if (reason !== null) catchUp.failure = serverNotReadyError(catchUp, reason);
+  else if (mustAdmitFirst(node, catchUp, outcome.reply)) catchUp.hasNewerTerm = true;
+  else return true;
   catchUp.peer.hasEnded = true;
   postCatchUp(catchUp, out);
   return false;

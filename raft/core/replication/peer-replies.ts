@@ -1,3 +1,4 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import { cappedBackoffMs } from '../../../internal/time/backoff.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
 import { formatPeer } from '../../configuration.ts';
@@ -28,13 +29,24 @@ import {
   sendNow,
 } from './replication.ts';
 
-/** Returns the RPC outcome after verifying that the reply came from the expected peer. */
-function verifyPeerReply<Reply extends WithRPCHeader>(
+/**
+ * Returns the RPC outcome after verifying that the reply came from the expected peer. A newer term
+ * counts as a failure while the entry that admitted its sender is uncommitted, because stepping
+ * down could lose that entry. Ignoring a reply is always safe: the network could have dropped it.
+ */
+function verifyPeerReply<Reply extends WithRPCHeader & { readonly term: number }>(
   node: NodeState,
   sent: { readonly peer: Progress; readonly sentAtMs: number; readonly outcome: RPCOutcome<Reply> },
 ): RPCOutcome<Reply> {
-  const { id, address } = sent.peer.server;
-  return verifyOutcome(node, id, sent.outcome, sent.sentAtMs, address);
+  const { server, leadership, admittedIndex } = sent.peer;
+  const outcome = verifyOutcome(node, server.id, sent.outcome, sent.sentAtMs, server.address);
+  const { reply } = outcome;
+  if (reply === undefined || reply.term <= leadership.term) return outcome;
+  if (node.commitIndex >= admittedIndex) return outcome;
+  const text =
+    `${server.id} has the newer term ${reply.term}: this leader will step down once the ` +
+    `configuration at index ${admittedIndex} is committed`;
+  return { error: new RaftError('ERR_SERVER_NOT_READY', text) };
 }
 
 /** Handles the reply to a heartbeat, and schedules the next one. */

@@ -61,13 +61,6 @@ describe('re-adding a server with a former member’s ID', () => {
     },
   );
 
-  it('makes the leader step down if the server has a newer term', () => {
-    const node = establishedLeader();
-    node.formerMembers.add({ ...d, held: 1 });
-    const out = respondToProbe(node, add(node, 'd'), { lastLog: 1, term: 9 });
-    expect(out.list).toContainEqual({ kind: 'post', input: expect.objectContaining({ term: 9 }) });
-  });
-
   it('rejects a former follower whose log is longer than the leader’s', () => {
     const node = establishedLeader();
     node.formerMembers.add({ ...d, held: 1 });

@@ -5,6 +5,7 @@ import { TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { InmemStore } from '../../../store/inmem-store.ts';
 import { bootstrapCluster } from '../../bootstrap.ts';
+import { ErrLeadershipLost } from '../../errors.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 
 const OPTIONS = { config: { trailingLogs: 0, shutdownOnRemove: false } };
@@ -120,6 +121,31 @@ describe('a removed server that kept its data, without cluster IDs', () => {
     await start(nodes, leader);
     expect(await add(nodes, next, leader)).toBe('added');
     await nodes.waitForConvergence(2);
+    await nodes.close();
+  });
+});
+
+describe('a removed server that keeps campaigning without pre-vote', () => {
+  it.each([true, false])('becomes a voter on the second call; cluster IDs: %s', async (hasIDs) => {
+    const config = { preVoteDisabled: true };
+    const nodes = await new TestCluster().start(3, () => ({ config }));
+    if (!hasIDs) for (const node of nodes.nodes) stripClusterID(node);
+    const leader = await nodes.leader();
+    const [removed] = nodes.nodes.filter((node) => node !== leader);
+    if (removed === undefined) throw new Error('expected a follower');
+    await write(nodes, leader);
+    await nodes.waitForConvergence(1);
+    nodes.isolate(removed);
+    await nodes.time.result(leader.raft.removeServer(removed.id));
+    await nodes.time.pass(500);
+    nodes.connect();
+
+    expect(await add(nodes, leader, removed)).toBe(ErrLeadershipLost.message);
+    await nodes.time.pass(500);
+    const next = await nodes.leader();
+    const term = next.raft.currentTerm();
+    expect(await add(nodes, next, removed)).toBe('added');
+    expect([next.isLeader, next.raft.currentTerm()]).toEqual([true, term]);
     await nodes.close();
   });
 });
