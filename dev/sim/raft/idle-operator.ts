@@ -55,6 +55,7 @@ export class IdleOperator {
   /** Runs the operations, and reports the first one that fails as a liveness violation. */
   async check(): Promise<void> {
     const random = this.#cluster.world.randomFor('idle operator');
+    this.#cluster.expectsElections = true;
     for (const voter of await this.#voters()) await this.#transferTo(voter);
     const newcomer = oneOf(random, await this.#nonvoters());
     if (newcomer !== undefined) await this.#add(newcomer);

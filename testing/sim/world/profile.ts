@@ -206,7 +206,10 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
     const alone = { spares: 0, memberChanges: false, userRestores: false, oldNodes: false };
     return Object.assign(profile, alone);
   }
-  return profile;
+  // A history with restores cannot be checked for linearizability, so a run with membership changes
+  // has restores only if it asks for both.
+  if (fixed.memberChanges && fixed.userRestores) return profile;
+  return profile.memberChanges ? Object.assign(profile, { userRestores: false }) : profile;
 }
 
 /**

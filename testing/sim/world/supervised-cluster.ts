@@ -22,6 +22,8 @@ export class SupervisedCluster<R extends RunningProgram = RunningProgram> {
   readonly world: World;
   /** The servers of a second cluster, reached through misrouted addresses. */
   neighbours: readonly SimNode[] = [];
+  /** Set once the final checks start to transfer leadership, which causes elections. */
+  expectsElections = false;
   readonly #program: Program<R>;
   readonly #random: Random;
   #nodes: readonly SimNode<R>[] = [];

@@ -36,12 +36,15 @@ function whenBlocked(cluster: SupervisedCluster, { process }: SimNode, act: () =
 }
 
 /** Restores a snapshot. The run fails if the restore does, or if another leader is elected. */
-function requireRestore({ world: { checker } }: SupervisedCluster, leader: SimNode): void {
+function requireRestore(cluster: SupervisedCluster, leader: SimNode): void {
+  const { checker } = cluster.world;
   const { process, raft } = leader;
   if (process === null || raft === null) return;
   const violated = (message: string) => checker.violated('slow-restore-succeeds', message);
   checker.watch({
-    elected: ({ id }, term) => violated(`${id} replaced a healthy leader in term ${term}`),
+    elected({ id }, term) {
+      if (!cluster.expectsElections) violated(`${id} replaced a healthy leader in term ${term}`);
+    },
   });
   process.deliver(0, async () => {
     const { restore } = await newUserState(raft, checker, -1);

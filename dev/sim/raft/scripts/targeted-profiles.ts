@@ -43,6 +43,35 @@ export const SMALL_BUFFERS: Partial<Profile> = {
 /** Clusters whose membership changes. */
 export const CHANGES: Partial<Profile> = { nodes: 3, spares: 2, memberChanges: true };
 
+/** Removed servers may keep campaigning, and return with a newer term. */
+export const CHANGES_WITHOUT_PRE_VOTE: Partial<Profile> = {
+  nodes: 5,
+  spares: 0,
+  neighbours: 0,
+  memberChanges: true,
+  preVoteDisabled: true,
+  workEveryMs: 10,
+};
+
+/** Membership changes follow restores, which faults may have interrupted. */
+export const CHANGES_AND_RESTORES: Partial<Profile> = {
+  nodes: 3,
+  spares: 0,
+  neighbours: 0,
+  memberChanges: true,
+  userRestores: true,
+  workEveryMs: 10,
+  aimedFaults: 1,
+};
+
+/** Loading a snapshot takes longer than the leader waits for the response. */
+export const SLOW_INSTALLS: Partial<Profile> = {
+  ...SNAPSHOTS,
+  realTransport: false,
+  rpcTimeoutMs: 60,
+  restoreMs: 400,
+};
+
 /** Clusters for `orphanChanges`. */
 export const ORPHANS: Partial<Profile> = {
   nodes: 3,
