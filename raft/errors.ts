@@ -32,7 +32,10 @@ export const ErrLeadershipLost = sentinel(
   'ERR_LEADERSHIP_LOST',
   'leadership lost while committing log',
 );
-/** A user restore replaced the state while the entry was in flight. Go: `ErrAbortedByRestore`. */
+/**
+ * A user restore replaced the state while the entry was queued or in flight. Go:
+ * `ErrAbortedByRestore`.
+ */
 export const ErrAbortedByRestore = sentinel(
   'ERR_ABORTED_BY_RESTORE',
   'snapshot restored while committing log',

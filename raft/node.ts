@@ -84,9 +84,9 @@ export interface RaftNode {
    * - not applied, and never will be: {@link ErrNotLeader},
    *   {@link ErrLeadershipTransferInProgress}, {@link ErrEnqueueTimeout}, `ERR_COMMAND_TOO_LARGE`,
    *   `ERR_INVALID_COMMAND` (see {@link CheckingFSM})
-   * - may have been applied: {@link ErrLeadershipLost}, {@link ErrAbortedByRestore}, the error that
-   *   stopped the node
-   * - either; check `outcome()`: {@link ErrRaftShutdown}, `ERR_ABORTED`
+   * - may have been applied: {@link ErrLeadershipLost}, the error that stopped the node
+   * - either; check `outcome()`: {@link ErrRaftShutdown}, {@link ErrAbortedByRestore},
+   *   `ERR_ABORTED`
    * - thrown synchronously: `ERR_INVALID_ARGUMENT`
    */
   apply(command: Uint8Array | null, timeout?: Timeout): ApplyFuture;
@@ -294,9 +294,10 @@ export interface RaftNode {
 
   /**
    * Replaces the state of the whole cluster with a snapshot, for disaster recovery. Leader only.
-   * Resolves when a quorum has the snapshot. In-flight commands fail with
-   * {@link ErrAbortedByRestore}; new ones wait for the restore to finish, subject to their own
-   * timeouts. The snapshot's membership is ignored (§7). Go: `Raft.Restore`.
+   * Resolves when a quorum has the snapshot. Earlier commands either take effect before the state
+   * is replaced, or fail with {@link ErrAbortedByRestore}. Later ones wait for the restore to
+   * finish, subject to their own timeouts. The snapshot's membership is ignored (§7). Go:
+   * `Raft.Restore`.
    *
    * The FSM may block the event loop for up to `Config.restoreGracePeriod` while it restores. If the
    * leader is deposed meanwhile, it stops with `ERR_RESTORE_INTERRUPTED`, and returns to its

@@ -22,6 +22,8 @@ export class EntryProposal implements Proposal, QueuedRequest {
    * avoid allocations.
    */
   turn: Turn = NO_TURN;
+  /** The number of proposals that were made before this one. */
+  sequence = 0;
 
   constructor(
     type: LogType,

@@ -39,6 +39,7 @@ export class MainLoop {
   #scheduled = false;
   #turnScheduled = false;
   #turn: Turn = { startMs: 0 };
+  #proposalCount = 0;
   #flushing = false;
   #stopped = false;
   #idleWaiters: (() => void)[] = [];
@@ -72,6 +73,11 @@ export class MainLoop {
     return this.#stepStartedMs;
   }
 
+  /** The number of proposals made so far, which is the `sequence` of the next one. */
+  get proposalCount(): number {
+    return this.#proposalCount;
+  }
+
   /** True while so many proposals are waiting that forwarded commands must be rejected. */
   get isBacklogged(): boolean {
     return this.#proposals.length >= this.#limits.forwardingBacklog || this.#proposals.isFull;
@@ -92,6 +98,8 @@ export class MainLoop {
       clock.afterIO(this.#endTurn);
     }
     proposal.turn = this.#turn;
+    proposal.sequence = this.#proposalCount;
+    this.#proposalCount += 1;
     this.#proposals.enqueue(proposal);
   }
 
@@ -108,6 +116,11 @@ export class MainLoop {
   /** Removes a queued proposal that its caller has aborted. */
   withdraw(proposal: EntryProposal): void {
     this.#proposals.cancel(proposal);
+  }
+
+  /** Rejects those of the first `count` proposals that are still queued. */
+  rejectFirstProposals(count: number, error: Error): void {
+    this.#proposals.rejectIf(({ sequence }) => sequence < count, error);
   }
 
   /** Removes a queued configuration change that its caller has aborted. */

@@ -128,6 +128,17 @@ export class RequestQueue<T extends QueuedRequest> {
     this.#timer.set(atMs - this.#clock.monotonicMs());
   }
 
+  /** Rejects the requests that match the predicate. */
+  rejectIf(predicate: (request: T) => boolean, error: Error): void {
+    const rejected: T[] = [];
+    this.#retain((request) => {
+      const isRejected = predicate(request);
+      if (isRejected) rejected.push(request);
+      return !isRejected;
+    });
+    for (const request of rejected) request.reject(error);
+  }
+
   /** Rejects all requests, and stops the timer. */
   rejectAll(error: Error): void {
     this.#timer.cancel();
@@ -147,15 +158,9 @@ export class RequestQueue<T extends QueuedRequest> {
   }
 
   #rejectExpired(nowMs: number): void {
-    const late: T[] = [];
-    this.#retain((request) => {
-      const isLate = request.deadlineMs > 0 && request.deadlineMs <= nowMs;
-      if (isLate) late.push(request);
-      return !isLate;
-    });
+    this.rejectIf(({ deadlineMs }) => deadlineMs > 0 && deadlineMs <= nowMs, ErrEnqueueTimeout);
     const pauseMs = Math.floor(this.#length / REQUESTS_PER_PAUSE_MS);
     this.#noScanBeforeMs = this.#clock.monotonicMs() + pauseMs;
-    for (const request of late) request.reject(ErrEnqueueTimeout);
   }
 
   /** Retains the requests that match the predicate, in order, and drops cancelled ones. */

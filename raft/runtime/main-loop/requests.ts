@@ -15,6 +15,7 @@ import {
 import type { MainInput, Proposal, RestoredMeta } from '../../core/input.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import {
+  ErrAbortedByRestore,
   ErrEnqueueTimeout,
   ErrLeadershipTransferInProgress,
   ErrRaftShutdown,
@@ -226,7 +227,12 @@ export class Requests {
     if (this.#rejectIfStoppedOrAborted(future, signal)) return future;
     if (pendingReplies.isFull) future.rejected(ErrEnqueueTimeout);
     else {
-      const requestID = this.#restores.open(reader, future, timeoutMs);
+      // The restore overtakes the commands that are still queued. It cannot wait for them, because
+      // it may be needed to repair a cluster that commits nothing.
+      const { proposalCount } = this.#main;
+      const abortEarlierCommands = (): void =>
+        this.#main.rejectFirstProposals(proposalCount, ErrAbortedByRestore);
+      const requestID = this.#restores.open(reader, future, timeoutMs, abortEarlierCommands);
       post({ kind: 'restore', meta, requestID });
       abortOnSignal(signal, future, (error) => {
         pendingReplies.fail(requestID, error);

@@ -27,6 +27,7 @@ import type { SnapshotReceiver } from './snapshot-receiver.ts';
 interface RestoreRequest {
   readonly source: AsyncIterable<Uint8Array>;
   readonly pump: ChunkPump;
+  readonly abortEarlierCommands: () => void;
   startMs: number | null;
   /**
    * Null until reading begins. Until then, the caller can still retry the stream on another node.
@@ -64,15 +65,21 @@ export class UserRestores {
    * Registers a restore and returns its request ID.
    *
    * @param timeoutMs how long to wait for the core to accept the request; 0 for no timeout
+   * @param abortEarlierCommands called once the state is replaced, before the main loop continues
    */
-  open(source: AsyncIterable<Uint8Array>, future: EntryFuture, timeoutMs: number): RequestID {
+  open(
+    source: AsyncIterable<Uint8Array>,
+    future: EntryFuture,
+    timeoutMs: number,
+    abortEarlierCommands: () => void,
+  ): RequestID {
     const { clock, pendingReplies } = this.#context;
     const requestID = pendingReplies.open(new EntryWaiter(future));
     const reject = (): void => pendingReplies.fail(requestID, ErrEnqueueTimeout);
     const enqueueTimer = timeoutMs > 0 ? clock.setTimer(timeoutMs, reject) : null;
     const pump = new ChunkPump(this.#context);
     const started = { startMs: null, reader: null, sink: null };
-    this.#requested.set(requestID, { source, pump, enqueueTimer, ...started });
+    this.#requested.set(requestID, { source, pump, abortEarlierCommands, enqueueTimer, ...started });
     // Stop reading when the request settles, whatever the outcome.
     void future.error().then(() => this.drop(requestID));
     return requestID;
@@ -104,7 +111,10 @@ export class UserRestores {
     requested.sink = null;
     const confirm = (): Promise<void> => this.#confirmOrStop(effect.requestID);
     const error = await this.#receiver.restore(sink, effect, confirm);
-    if (error === null) this.onRestored?.();
+    if (error === null) {
+      requested.abortEarlierCommands();
+      this.onRestored?.();
+    }
     if (error === null || hasCode(error, 'ERR_FSM_RESTORE')) return error;
     return wrapError('ERR_SNAPSHOT', 'failed to close snapshot', error);
   }
