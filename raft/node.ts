@@ -284,7 +284,8 @@ export interface RaftNode {
    * Takes a snapshot immediately, on a leader or follower (§7). With a `DurableFSM`, the node
    * stores a checkpoint instead, and `open()` creates a fresh full snapshot. Go: `Raft.Snapshot`.
    *
-   * @returns resolves when the snapshot is durable; `open()` opens it once. Errors:
+   * @returns resolves when the snapshot is durable and the log is compacted; `open()` opens the
+   *   snapshot once. Errors:
    * - {@link ErrNothingNewToSnapshot}: this process has not applied a command yet
    * - `ERR_SNAPSHOT`: the FSM or the snapshot store failed
    * - `ERR_SNAPSHOT_TOO_EARLY`: no command has been applied since the latest configuration

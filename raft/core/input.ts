@@ -48,6 +48,8 @@ export type RPCOutcome<Reply> =
 
 /** A finished local snapshot, and the state of the log on disk. */
 interface TakenSnapshot {
+  /** Settled once the core has recorded the snapshot and requested the compaction. */
+  readonly requestID: RequestID;
   readonly index: number;
   readonly term: number;
   /** The log is durable up to this index. */

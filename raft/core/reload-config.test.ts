@@ -114,6 +114,7 @@ describe('reloading other config values', () => {
     reload(node, { trailingLogs: 1 });
     const taken = {
       kind: 'snapshotTaken',
+      requestID: 1,
       index: 6,
       term: 1,
       durableIndex: 6,

@@ -78,6 +78,7 @@ export class NodeRunner implements NodeContext {
   readonly restores: UserRestores;
   readonly #writer: StoreWriter;
   readonly #peers: PeerSenders;
+  readonly #snapshotSender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   readonly #inbound: Inbound;
   readonly #effectRunner: EffectRunner;
@@ -129,12 +130,12 @@ export class NodeRunner implements NodeContext {
     this.restores = new UserRestores(this, this.#receiver, this.fsm, () => this.snapshots.take());
     this.#peers = new PeerSenders(this);
     this.fullSnapshots = durable && new FullSnapshots(this, this.fsm, durable);
-    const snapshotSender = new SnapshotSender(this, this.fullSnapshots);
+    this.#snapshotSender = new SnapshotSender(this, this.fullSnapshots);
     this.#effectRunner = new EffectRunner(this, {
       writer: this.#writer,
       fsm: this.fsm,
       peers: this.#peers,
-      snapshotSender,
+      snapshotSender: this.#snapshotSender,
       outbound: new Outbound(this),
       receiver: this.#receiver,
       restores: this.restores,
@@ -153,12 +154,8 @@ export class NodeRunner implements NodeContext {
     this.requests = new Requests(this, this.#main, this.restores);
     this.reader = new LinearizableReader(this, this.fsm);
     this.#inbound = new Inbound(this, this.#receiver, this.#main, this.#writer);
-    const onTaken = (index: number, term: number): void => {
-      const { durableIndex } = this.#writer;
-      const retainableFrom = this.entries.size.retainableFrom(snapshotSender.sentBytes);
-      this.post({ kind: 'snapshotTaken', index, term, durableIndex, retainableFrom });
-    };
-    this.snapshots = new SnapshotLoop(this, this.fsm, onTaken, this.fullSnapshots);
+    const compact = (index: number, term: number) => this.#compactLog(index, term);
+    this.snapshots = new SnapshotLoop(this, this.fsm, compact, this.fullSnapshots);
   }
 
   /** True once the node has stopped or is about to. */
@@ -323,6 +320,18 @@ export class NodeRunner implements NodeContext {
     return this.#writer.pendingBytes < inFlightBytes;
   }
 
+  /** Reports a stored snapshot to the core. Resolves when the log is compacted. */
+  async #compactLog(index: number, term: number): Promise<void> {
+    if (this.#isStopped) throw ErrRaftShutdown;
+    const { durableIndex } = this.#writer;
+    const retainableFrom = this.entries.size.retainableFrom(this.#snapshotSender.sentBytes);
+    await new Promise((settle, fail) => {
+      const requestID = this.pendingReplies.open({ settle, fail });
+      this.post({ kind: 'snapshotTaken', requestID, index, term, durableIndex, retainableFrom });
+    });
+    await this.#writer.untilCompacted();
+  }
+
   /** Resolves when `index` is synced to the local disk. Rejects if the node stops first. */
   untilSynced(index: number): Promise<void> | undefined {
     return this.#writer.untilSynced(index);
@@ -418,6 +427,9 @@ export class NodeRunner implements NodeContext {
       ['the main loop', this.#main.stop(reason)],
       ['the FSM', markInUseUntil(this.#stopFSM(reason), 'the state machine', [fsm])],
       ['a snapshot', this.snapshots.stop()],
+      ['a read of the log', this.entries.idle()],
+      ['a snapshot transfer', this.#snapshotSender.idle()],
+      ['the copy of a backup', this.restores.idle()],
     ]);
     this.#runGuarded(() => this.pendingReplies.failAll(reason));
     this.inFlight.failAll(reason);

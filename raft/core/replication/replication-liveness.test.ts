@@ -176,6 +176,7 @@ class ReplicationModel {
     const term = this.history[index - 1] ?? 0;
     this.main({
       kind: 'snapshotTaken',
+      requestID: 1,
       index,
       term,
       durableIndex: this.history.length,

@@ -20,7 +20,10 @@ function node(options: Parameters<typeof newNode>[0] = {}): NodeState {
 }
 
 function taken(on: NodeState, index: number, term: number, durableIndex = 10) {
-  return step(on, { kind: 'snapshotTaken', index, term, durableIndex, retainableFrom: 1 });
+  const snapshot = { index, term, durableIndex, retainableFrom: 1 };
+  const { list } = step(on, { kind: 'snapshotTaken', requestID: 1, ...snapshot });
+  expect(list.at(-1)).toEqual({ kind: 'settle', requestID: 1, value: undefined });
+  return { list: list.slice(0, -1) };
 }
 
 describe('log compaction after a local snapshot', () => {
@@ -71,7 +74,7 @@ describe('log compaction after a local snapshot', () => {
       peerOf(node, 'c').nextIndex = held + 1;
       const take = (retainableFrom = 1, ms = 0) => {
         const snapshot = { index: 12, term: 2, durableIndex: 12, retainableFrom };
-        return effectsOfKind(step(node, { kind: 'snapshotTaken', ...snapshot }, ms), 'compactLog');
+        return effectsOfKind(step(node, { kind: 'snapshotTaken', requestID: 1, ...snapshot }, ms), 'compactLog');
       };
       return { node, take };
     }

@@ -1,4 +1,5 @@
-import type { Handler } from '../handler.ts';
+import type { Effects } from '../effect.ts';
+import type { Handler, InputOf } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 
@@ -24,6 +25,12 @@ function neededByFollowers(node: NodeState, now: Now): number {
   return first;
 }
 
+/** Records a local snapshot, and replies once the compaction has been requested. */
+export const onSnapshotTaken: Handler<'snapshotTaken'> = (node, taken, now, out) => {
+  compactLog(node, taken, now, out);
+  out.push({ kind: 'settle', requestID: taken.requestID, value: undefined });
+};
+
 /**
  * Compacts the log after a local snapshot. Keeps the last `trailingLogs` entries and any that are
  * not durable yet. A leader also keeps the entries that its followers need, back to
@@ -33,7 +40,7 @@ function neededByFollowers(node: NodeState, now: Now): number {
  * index back). The newer snapshot can have a later term but a lower index, if the leader has
  * replaced a user restore that was never committed. Go: `compactLogs`.
  */
-export const onSnapshotTaken: Handler<'snapshotTaken'> = (node, taken, now, out) => {
+function compactLog(node: NodeState, taken: InputOf<'snapshotTaken'>, now: Now, out: Effects): void {
   const { index, term, durableIndex, retainableFrom } = taken;
   if (index < node.snapshotIndex || term < node.snapshotTerm) return;
   // Keeps the previous snapshot's term: a follower that just installed it continues from there.
@@ -51,7 +58,7 @@ export const onSnapshotTaken: Handler<'snapshotTaken'> = (node, taken, now, out)
   node.logger.info({ from: firstIndex, to: upTo }, 'compacting logs');
   node.terms.compactUpTo(upTo);
   out.push({ kind: 'compactLog', upTo });
-};
+}
 
 /** Replies with the metadata for a new snapshot: the committed configuration and the cluster ID. */
 export const onSnapshotConfiguration: Handler<'snapshotConfiguration'> = (

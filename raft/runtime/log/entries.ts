@@ -1,5 +1,6 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
+import { TaskGroup } from '../../../internal/task-group.ts';
 import { isRangeReading, type Log, type LogStore } from '../../ports/log.ts';
 import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
 import { LogSize } from './log-size.ts';
@@ -44,6 +45,7 @@ export class Entries {
   readonly #watchdog: Watchdog | null;
   readonly #limits: NodeLimits;
   readonly #recent = new RingBuffer<Log>(1024);
+  readonly #reads = new TaskGroup();
   /** The size of the whole log, not only of the part in memory. */
   readonly size: LogSize;
   #firstIndex = 0;
@@ -136,7 +138,12 @@ export class Entries {
       : readOneByOne(this.#store, first, end, maxBytes);
     if (!isPromiseLike(logs) || this.#watchdog === null) return logs;
     const watched = this.#watchdog.begin(`read of entries ${first} to ${end}`);
-    return Promise.resolve(logs).finally(() => this.#watchdog?.end(watched));
+    return this.#reads.add(Promise.resolve(logs)).finally(() => this.#watchdog?.end(watched));
+  }
+
+  /** Resolves once no read from the store is in progress. */
+  idle(): Promise<void> {
+    return this.#reads.idle();
   }
 
   #isOverLimit(): boolean {

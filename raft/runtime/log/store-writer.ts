@@ -59,6 +59,8 @@ export class StoreWriter {
   #compactTo = 0;
   #compactSinceMs = 0;
   #compactedLast = false;
+  /** Settles when the compaction ends; null unless a caller is waiting for that. */
+  #compacted: Deferred<void> | null = null;
   #idleWaiters: (() => void)[] = [];
 
   constructor(context: NodeContext) {
@@ -199,10 +201,10 @@ export class StoreWriter {
     const { dependencies, telemetry } = this.#context;
     return this.#enqueue('dropLog', async () => {
       const startMs = telemetry.nowMs();
-      this.#compactTo = 0;
       await this.#persistNeededSnapshot();
       await this.#deleteTail(await dependencies.logs.firstIndex());
       this.#durableIndex = 0;
+      this.#endCompaction();
       telemetry.measureSince('raft.removeOldLogs', startMs);
     });
   }
@@ -243,6 +245,20 @@ export class StoreWriter {
     this.#startNext();
   }
 
+  /** Resolves once no entries are left to compact. Rejects if the writer is closed first. */
+  async untilCompacted(): Promise<void> {
+    if (this.#failure !== null) throw this.#failure;
+    if (this.#compactTo === 0) return;
+    this.#compacted ??= newDeferred();
+    await this.#compacted.promise;
+  }
+
+  #endCompaction(): void {
+    this.#compactTo = 0;
+    this.#compacted?.resolve();
+    this.#compacted = null;
+  }
+
   /** Resolves once no write is in progress. */
   idle(): Promise<void> {
     if (this.#active === null) return Promise.resolve();
@@ -254,6 +270,7 @@ export class StoreWriter {
     if (this.#failure !== null) return;
     this.#failure = reason;
     this.watchdog.close();
+    this.#compacted?.reject(reason);
     for (const { done } of this.#queue.drain()) done.reject(reason);
   }
 
@@ -324,11 +341,11 @@ export class StoreWriter {
       if (first > 0 && end >= first) await logs.deleteRange(first, end);
       if (first > 0 && end < upTo) return;
       if (this.#compactTo !== upTo) return;
-      this.#compactTo = 0;
+      this.#endCompaction();
       telemetry.measureSince('raft.compactLogs', this.#compactSinceMs);
     };
     const done = newDeferred<void>();
-    done.promise.catch(() => {}); // No caller awaits a compaction.
+    done.promise.catch(() => {}); // No caller awaits a single chunk.
     return { what: 'compactLog', entries: null, perform, done };
   }
 

@@ -61,7 +61,7 @@ function setUp() {
     };
   });
   context.node.snapshotIndex = 0;
-  const onTaken = (index: number, term: number) => void taken.push(`${index}@${term}`);
+  const onTaken = async (index: number, term: number) => void taken.push(`${index}@${term}`);
   const loop = new SnapshotLoop(context, captured, onTaken);
   return { time, fsm, snaps, loop, state, context, taken, lines };
 }

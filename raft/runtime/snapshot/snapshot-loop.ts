@@ -69,28 +69,30 @@ export class SnapshotLoop {
   readonly #context: NodeContext;
   readonly #detached = captureAsyncContext();
   readonly #fsm: FsmLoop;
-  readonly #onTaken: (index: number, term: number) => void;
+  readonly #compactLog: (index: number, term: number) => Promise<void>;
   readonly #full: FullSnapshots | null;
   readonly #builder: SnapshotBuilder | null;
   readonly #verifier: BuildVerifier | null;
   #timer: TimerHandle | null = null;
   #tail: Promise<void> = Promise.resolve();
+  /** Settles when the log is compacted after the latest snapshot. */
+  #compacted: Promise<void> = Promise.resolve();
   readonly #pending = new Set<UserSnapshotFuture>();
   #failure: SnapshotFailure | null = null;
   #stopped = false;
 
-  /** @param onTaken called once a snapshot is stored, so that the main loop can compact the log */
+  /** @param compactLog called once a snapshot is stored; rejects only if the node stops */
   constructor(
     context: NodeContext,
     fsm: FsmLoop,
-    onTaken: (index: number, term: number) => void,
+    compactLog: (index: number, term: number) => Promise<void>,
     full: FullSnapshots | null = null,
   ) {
     this.#context = context;
     this.#full = full;
     this.#builder = snapshotBuilderOf(context.dependencies.fsm);
     this.#fsm = fsm;
-    this.#onTaken = onTaken;
+    this.#compactLog = compactLog;
     this.#verifier = this.#builder && new BuildVerifier(context, fsm, this.#builder);
     if (this.#verifier !== null) this.#scheduleFirstCheck(this.#verifier);
   }
@@ -142,6 +144,7 @@ export class SnapshotLoop {
     try {
       const id = await this.#fsm.barrierReads.runExclusive(() => this.#takeSnapshot());
       this.#failure = null;
+      await this.#compacted;
       future.taken(async () => this.#full?.open() ?? dependencies.snaps.open(id));
     } catch (thrown) {
       const error = asError(thrown);
@@ -296,7 +299,9 @@ export class SnapshotLoop {
     await this.#write(sink, signal, () => persist(sink));
     const id = requireSync('sink.id', sink.id());
     epoch.completed({ id, index, term }, appliedBytes);
-    this.#onTaken(index, term);
+    // Awaited later, so that a long compaction does not keep the FSM's snapshot open.
+    this.#compacted = this.#compactLog(index, term);
+    this.#compacted.catch(() => {});
     node.logger.info({ index }, 'snapshot complete up to');
     if (durable !== null) await durable.checkpointStored(dependencies.snaps);
     return id;

@@ -1,12 +1,14 @@
+import { onAbort } from '../../../internal/abort.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
+import { TaskGroup } from '../../../internal/task-group.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
 import { hasOtherVoter, termOf } from '../../core/node-state.ts';
 import type { Progress } from '../../core/state-parts.ts';
-import { asError, CORRUPTION_ADVICE, hasCode, isCorruptionError } from '../../errors.ts';
+import { asError, CORRUPTION_ADVICE, ErrRaftShutdown, hasCode, isCorruptionError } from '../../errors.ts';
 import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
 import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
@@ -20,6 +22,7 @@ const ONLY_VOTER_ADVICE = `this is the only voter: run "${QUORATE} snapshot" bef
 export class SnapshotSender {
   readonly #context: NodeContext;
   readonly #full: FullSnapshots | null;
+  readonly #transfers = new TaskGroup();
   #sentBytes = 0;
   /** The number of full snapshots whose size is still being measured. */
   #measuring = 0;
@@ -36,7 +39,16 @@ export class SnapshotSender {
   }
 
   /** Sends the snapshot. The reply or the error becomes an input of the peer's loop. */
-  async send(effect: EffectOf<'sendSnapshot'>): Promise<void> {
+  send(effect: EffectOf<'sendSnapshot'>): Promise<void> {
+    return this.#transfers.add(this.#send(effect));
+  }
+
+  /** Resolves once no snapshot is open for a transfer. */
+  idle(): Promise<void> {
+    return this.#transfers.idle();
+  }
+
+  async #send(effect: EffectOf<'sendSnapshot'>): Promise<void> {
     const { peer, epoch, round } = effect;
     const { node, clock } = this.#context;
     const sentAtMs = clock.monotonicMs();
@@ -79,15 +91,23 @@ export class SnapshotSender {
         configurationIndex: meta.configurationIndex,
         size: meta.size,
       });
-      onReply({ reply: await this.#install(peer, meta, request, reader) });
+      onReply({ reply: await this.#unlessStopped(this.#install(peer, meta, request, reader)) });
     } catch (error) {
       const isLocalFailure =
         (reader === null || hasReadFailed) && isCurrentAndReachable(this.#context, effect);
       onReply({ error: asError(error) });
       if (isLocalFailure) this.#context.stepPeer({ kind: 'readFailed', peer });
     } finally {
-      void reader?.release();
+      await reader?.release();
     }
+  }
+
+  /** Stops waiting for a response when the node stops, since a transport may not abort its RPCs. */
+  #unlessStopped<T>(response: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const stopListening = onAbort(this.#context.stopSignal, () => reject(ErrRaftShutdown));
+      void response.then(resolve, reject).finally(stopListening);
+    });
   }
 
   /**

@@ -1,5 +1,6 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
+import { TaskGroup } from '../../../internal/task-group.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import { hasOtherVoter } from '../../core/node-state.ts';
@@ -48,6 +49,8 @@ export class UserRestores {
   readonly #fsm: FsmLoop;
   readonly #takeSnapshot: () => SnapshotFuture;
   readonly #requested = new Map<RequestID, RestoreRequest>();
+  /** Work that uses the snapshot store. */
+  readonly #tasks = new TaskGroup();
 
   constructor(
     context: NodeContext,
@@ -94,7 +97,7 @@ export class UserRestores {
     const { requestID } = effect;
     let error: Error | null = null;
     try {
-      await this.#copy(effect);
+      await this.#tasks.add(this.#copy(effect));
       if (lacksFallback(this.#context)) await this.#takeFallback();
       await this.#verifyLeader(requestID);
     } catch (thrown) {
@@ -130,7 +133,7 @@ export class UserRestores {
       this.#context.telemetry.measureSince('raft.restoreUserSnapshot', requested.startMs);
     }
     void requested.reader?.release();
-    this.#discard(requested);
+    void this.#discard(requested);
   }
 
   /** Aborts every copy in progress with `reason`. */
@@ -139,6 +142,11 @@ export class UserRestores {
       this.#context.pendingReplies.fail(requestID, reason);
       this.drop(requestID);
     }
+  }
+
+  /** Resolves once no copy is being written or deleted. */
+  idle(): Promise<void> {
+    return this.#tasks.idle();
   }
 
   async #copy(effect: EffectOf<'writeRestore'>): Promise<void> {
@@ -151,7 +159,7 @@ export class UserRestores {
     const sink = withReadableCopy(await this.#create(effect, requested.pump), effect);
     requested.sink = sink;
     if (!isReadableSnapshotSink(sink) && hasOtherVoter(this.#context.node)) {
-      this.#discard(requested);
+      await this.#discard(requested);
       throw tooLargeToRollBack(effect.size);
     }
     // Reject checkpoints here: a non-readable sink is closed before staging validates it, so the
@@ -162,7 +170,7 @@ export class UserRestores {
       await requested.pump.copy(chunks, sink, effect.size);
       this.#context.node.logger.info({ bytes: effect.size }, 'copied to local snapshot');
     } catch (error) {
-      this.#discard(requested);
+      await this.#discard(requested);
       if (hasCode(error, 'ERR_SNAPSHOT_SIZE_MISMATCH')) throw error;
       throw wrapError('ERR_SNAPSHOT', 'failed to write snapshot', error);
     }
@@ -219,18 +227,20 @@ export class UserRestores {
       return await pump.withTimeout(creating, 'the snapshot store');
     } catch (error) {
       // Cancels a sink that is created too late.
-      creating.then(
-        (sink) => cancelSink(sink, this.#context.node.logger),
-        () => {},
-      );
+      void this.#tasks.add(creating.then((sink) => cancelSink(sink, this.#context.node.logger)));
       throw wrapError('ERR_SNAPSHOT', 'failed to create snapshot', error);
     }
   }
 
-  /** Deletes the copy; only the first call cancels the sink. */
-  #discard(requested: RestoreRequest): void {
-    const { sink } = requested;
+  /**
+   * Deletes the copy; only the first call cancels the sink. Never rejects. Stops waiting if the
+   * store stalls, because commands wait until the restore has failed.
+   */
+  async #discard(requested: RestoreRequest): Promise<void> {
+    const { sink, pump } = requested;
     requested.sink = null;
-    if (sink !== null) void cancelSink(sink, this.#context.node.logger);
+    if (sink === null) return;
+    const cancelling = this.#tasks.add(cancelSink(sink, this.#context.node.logger));
+    await pump.withTimeout(cancelling, 'the snapshot store').catch(() => {});
   }
 }
