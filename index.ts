@@ -35,6 +35,7 @@
 
 import { newNodeLogger, supportsLogger } from './internal/log/component-logger.ts';
 import { named } from './internal/log/logger.ts';
+import { rejectNextTurn } from './internal/time/next-turn.ts';
 import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
 import { checkComponents } from './raft/arguments.ts';
@@ -243,12 +244,18 @@ export async function newRaft(
   snaps: SnapshotStore,
   trans: Transport,
 ): Promise<Raft> {
-  const config = copyConfig(conf);
-  checkComponents({ fsm, logs, stable, snaps, trans });
-  const output = outputLoggerOf(conf);
-  if (supportsLogger(trans)) trans.useLogger(named(output, 'raft-net'));
-  if (supportsLogger(snaps)) snaps.useLogger(named(output, 'snapshot'));
-  const meter = conf.meter ?? openTelemetryMeter();
-  const logger = newNodeLogger(output, clockOf(conf));
-  return startNode({ ...config, logger, meter }, fsm, logs, stable, snaps, trans, newMeterSink);
+  try {
+    const config = copyConfig(conf);
+    checkComponents({ fsm, logs, stable, snaps, trans });
+    const output = outputLoggerOf(conf);
+    if (supportsLogger(trans)) trans.useLogger(named(output, 'raft-net'));
+    if (supportsLogger(snaps)) snaps.useLogger(named(output, 'snapshot'));
+    const meter = conf.meter ?? openTelemetryMeter();
+    const logger = newNodeLogger(output, clockOf(conf));
+    const nodeConfig = { ...config, logger, meter };
+    return await startNode(nodeConfig, fsm, logs, stable, snaps, trans, newMeterSink);
+  } catch (error) {
+    // A caller may retry until the previous node has released the stores.
+    return await rejectNextTurn(conf?.clock, error);
+  }
 }

@@ -1,6 +1,8 @@
 import { abortedBy, isAbortSignal, onAbort } from './abort.ts';
 import { describe, invalidArgument } from './checks.ts';
 import { RingBuffer } from './ring-buffer.ts';
+import { nextTurn } from './time/next-turn.ts';
+import { CALLS_PER_TURN } from './time/turn-budget.ts';
 
 /** Reports a send on a closed channel, where Go would panic. */
 export class ChannelClosedError extends Error {
@@ -38,6 +40,7 @@ export class Channel<T> implements AsyncIterable<T> {
   readonly #senders = new RingBuffer<BlockedSender<T>>();
   readonly #receivers: BlockedReceiver<T>[] = [];
   #closed = false;
+  #failedCalls = 0;
 
   /**
    * @param capacity the buffer size. Throws a `RangeError` unless it is a non-negative integer.
@@ -65,7 +68,7 @@ export class Channel<T> implements AsyncIterable<T> {
    * `ERR_CHANNEL_CLOSED` if the channel is closed before then.
    */
   send(value: T): Promise<void> {
-    if (this.#closed) return Promise.reject(new ChannelClosedError());
+    if (this.#closed) return this.#paceFailure(Promise.reject(new ChannelClosedError()));
     if (this.trySend(value)) return Promise.resolve();
     return new Promise((accepted, rejected) => {
       this.#senders.push({ value, accepted, rejected });
@@ -121,12 +124,12 @@ export class Channel<T> implements AsyncIterable<T> {
   receive(signal?: AbortSignal): Promise<IteratorResult<T, undefined>> {
     if (signal !== undefined && !isAbortSignal(signal)) {
       const text = `signal must be an AbortSignal, got ${describe(signal)}`;
-      return Promise.reject(invalidArgument(text));
+      return this.#paceFailure(Promise.reject(invalidArgument(text)));
     }
-    if (signal?.aborted) return Promise.reject(abortedBy(signal));
+    if (signal?.aborted) return this.#paceFailure(Promise.reject(abortedBy(signal)));
     const ready = this.tryReceive();
     if (ready !== undefined) return Promise.resolve({ done: false, value: ready.value });
-    if (this.#closed) return Promise.resolve({ done: true, value: undefined });
+    if (this.#closed) return this.#paceFailure(Promise.resolve({ done: true, value: undefined }));
     if (signal !== undefined) return this.#waitUnlessAborted(signal);
     return new Promise((resolve) => this.#receivers.push({ resolve, signal }));
   }
@@ -157,6 +160,16 @@ export class Channel<T> implements AsyncIterable<T> {
   /** Iterates until the channel is closed and drained. Breaking out does not close the channel. */
   [Symbol.asyncIterator](): AsyncIterator<T, undefined> {
     return { next: () => this.receive() };
+  }
+
+  /**
+   * Delays a call that has transferred no value, if many came before it. A loop that ignores the
+   * closing of the channel would otherwise starve the event loop. The first calls are not delayed,
+   * because a channel has no clock, and a simulation must not wait for the real event loop.
+   */
+  #paceFailure<Result>(result: Promise<Result>): Promise<Result> {
+    this.#failedCalls += 1;
+    return this.#failedCalls <= CALLS_PER_TURN ? result : result.finally(() => nextTurn(undefined));
   }
 
   #waitUnlessAborted(signal: AbortSignal): Promise<IteratorResult<T, undefined>> {

@@ -1,4 +1,5 @@
 import { ZERO_TIME } from '../internal/time/timestamp.ts';
+import { paced } from '../internal/time/turn-budget.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import type { ConfigurationInput } from './configuration.ts';
@@ -31,6 +32,15 @@ async function isBeyondBootstrap(stable: StableStore, term: number): Promise<boo
  * bootstrap. Rejects with `ERR_STARTUP` if a store cannot be read. Go: `HasExistingState`.
  */
 export async function hasExistingState(
+  logs: LogStore,
+  stable: StableStore,
+  snaps: SnapshotStore,
+): Promise<boolean> {
+  return await paced(undefined, storesHaveState(logs, stable, snaps));
+}
+
+/** Like {@link hasExistingState}, but never waits for the real event loop in a simulation. */
+export async function storesHaveState(
   logs: LogStore,
   stable: StableStore,
   snaps: SnapshotStore,
@@ -71,6 +81,17 @@ export async function bootstrapCluster(
   trans: Transport,
   configuration: ConfigurationInput,
 ): Promise<void> {
+  await paced(conf?.clock, bootstrapStores(conf, logs, stable, snaps, trans, configuration));
+}
+
+async function bootstrapStores(
+  conf: Config,
+  logs: LogStore,
+  stable: StableStore,
+  snaps: SnapshotStore,
+  trans: Transport,
+  configuration: ConfigurationInput,
+): Promise<void> {
   validateConfig(conf);
   checkComponents({ logs, stable, snaps, trans });
   const members = copyConfiguration(configuration);
@@ -78,7 +99,7 @@ export async function bootstrapCluster(
   const step = <T>(failure: string, work: () => MaybePromise<T>): Promise<T> =>
     performStep('ERR_BOOTSTRAP', failure, work);
   const hasState = await step('failed to check for existing state', () =>
-    hasExistingState(logs, stable, snaps),
+    storesHaveState(logs, stable, snaps),
   );
   if (hasState) throw ErrCantBootstrap;
   await step('failed to save current term', () => stable.setUint64(KEY_CURRENT_TERM, 1));

@@ -1,4 +1,5 @@
 import { onNextTurn, rejectNextTurn, type TurnSource } from '../internal/time/next-turn.ts';
+import { yieldIfDue } from '../internal/time/turn-budget.ts';
 import type { Configuration } from './configuration.ts';
 import { asError } from './errors.ts';
 import type { OpenSnapshot } from './ports/snapshot.ts';
@@ -8,8 +9,8 @@ import type { OpenSnapshot } from './ports/snapshot.ts';
  * the error or `null`. Ignoring a failed future does not cause an unhandled rejection. Any future
  * is assignable to `Future` without a type argument. Go: `Future`.
  *
- * A failure is delivered in a later turn of the event loop, so a loop that retries a failed call
- * does not block timers and I/O.
+ * A loop that awaits futures does not block timers and I/O. A failure is delivered in a later turn
+ * of the event loop. A success is delayed only if earlier calls have used up the current turn.
  */
 export interface Future<T = unknown> extends Promise<T> {
   /** Resolves with `null` on success or the error on failure. Never rejects. Go: `Future.Error`. */
@@ -73,6 +74,12 @@ function notDone(): Error {
 }
 
 /**
+ * What keeps a loop over a successful call from starving the event loop: the future when it
+ * delivers its result, or the operation, which waits for the next turn when necessary.
+ */
+type Pacing = 'paced-by-future' | 'paced-by-operation';
+
+/**
  * The implementation of all futures. Settles once; later attempts are ignored. Creates a promise
  * only when needed, so thousands of futures per second stay cheap. Go: `deferError`.
  */
@@ -85,10 +92,12 @@ export class SettableFuture<T> implements IndexFuture<T> {
   /** Additional callbacks. Most futures have only one, so the array is allocated lazily. */
   #moreCallbacks: (() => void)[] | undefined;
   readonly #clock: TurnSource | undefined;
+  readonly #pacing: Pacing;
 
-  /** @param clock the node's clock, so that a simulation controls when a failure is delivered */
-  constructor(clock?: TurnSource) {
+  /** @param clock the node's clock, so that a simulation controls when a result is delivered */
+  constructor(clock?: TurnSource, pacing: Pacing = 'paced-by-future') {
     this.#clock = clock;
+    this.#pacing = pacing;
   }
 
   /** True once the future is done, after success or failure. */
@@ -139,10 +148,16 @@ export class SettableFuture<T> implements IndexFuture<T> {
   error(): Promise<Error | null> {
     return new Promise((resolve) => {
       this.whenSettled(() => {
-        if (this.#error === null) resolve(null);
+        if (this.#error === null) this.#deliverSuccess(resolve, null);
         else this.#deliverFailure(resolve, this.#error);
       });
     });
+  }
+
+  #deliverSuccess<Result>(deliver: (result: Result) => void, result: Result): void {
+    const turn = this.#pacing === 'paced-by-future' ? yieldIfDue(this.#clock) : undefined;
+    if (turn === undefined) deliver(result);
+    else void turn.then(deliver.bind(undefined, result));
   }
 
   /**
@@ -179,7 +194,7 @@ export class SettableFuture<T> implements IndexFuture<T> {
   ): Promise<A | B> {
     const result = new Promise<T>((resolve, reject) => {
       this.whenSettled(() => {
-        if (this.#error === null) resolve(this.#value as T);
+        if (this.#error === null) this.#deliverSuccess(resolve, this.#value as T);
         else this.#deliverFailure(reject, this.#error);
       });
     });
@@ -275,8 +290,8 @@ export class KnownConfiguration
 {
   readonly #configuration: Configuration;
 
-  constructor(configuration: Configuration, index: number) {
-    super();
+  constructor(configuration: Configuration, index: number, clock?: TurnSource) {
+    super(clock);
     this.#configuration = configuration;
     this.setIndex(index);
     this.succeed(configuration);

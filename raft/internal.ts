@@ -8,6 +8,7 @@ export { TIME_SLICER, TimeSlicer, TimeSlices } from '../internal/time/time-slice
 export { readStoppedLog } from './access.ts';
 export { BatchApplyError, isEntryName, nameOfEntry } from './apply-failure.ts';
 export { assertServerName, checkComponents, SYNC_METHODS } from './arguments.ts';
+export { storesHaveState } from './bootstrap.ts';
 export { clockOf, loggerOf, randomOf } from './config.ts';
 export {
   hasVote,

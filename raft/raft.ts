@@ -127,7 +127,7 @@ export class Raft implements RaftNode {
 
   getConfiguration(): ConfigurationFuture {
     const { latest, latestIndex } = this.#runner.node.configurations;
-    return new KnownConfiguration(latest.clone(), latestIndex);
+    return new KnownConfiguration(latest.clone(), latestIndex, this.#runner.clock);
   }
 
   bootstrapCluster(configuration: ConfigurationInput): Future<void> {

@@ -1,3 +1,4 @@
+import { paced } from '../internal/time/turn-budget.ts';
 import { checkComponents } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import type { Configuration } from './configuration.ts';
@@ -31,6 +32,16 @@ import { readConfigurations } from './runtime/startup/startup.ts';
 export async function getConfiguration(
   conf: Config,
   _fsm: FSM | DurableFSM,
+  logs: LogStore,
+  stable: StableStore,
+  snaps: SnapshotStore,
+  trans: Transport,
+): Promise<Configuration> {
+  return await paced(conf?.clock, readLatestConfiguration(conf, logs, stable, snaps, trans));
+}
+
+async function readLatestConfiguration(
+  conf: Config,
   logs: LogStore,
   stable: StableStore,
   snaps: SnapshotStore,

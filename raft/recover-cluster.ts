@@ -2,9 +2,10 @@ import { ComponentLogger } from '../internal/log/component-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { setSliceClock } from '../internal/time/time-slicer.ts';
+import { paced } from '../internal/time/turn-budget.ts';
 import { assertBoolean, objectOf, optional } from '../internal/validators.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
-import { hasExistingState } from './bootstrap.ts';
+import { storesHaveState } from './bootstrap.ts';
 import { type Config, clockOf, outputLoggerOf, validateConfig } from './config.ts';
 import type { ConfigurationInput } from './configuration.ts';
 import { checkConfiguration } from './configuration.ts';
@@ -175,6 +176,20 @@ export async function recoverCluster(
   configuration: ConfigurationInput,
   options: RecoverClusterOptions = {},
 ): Promise<void> {
+  const recovery = recoverStores(conf, fsm, logs, stable, snaps, trans, configuration, options);
+  await paced(conf?.clock, recovery);
+}
+
+async function recoverStores(
+  conf: Config,
+  fsm: FSM | DurableFSM,
+  logs: LogStore,
+  stable: StableStore,
+  snaps: SnapshotStore,
+  trans: Transport,
+  configuration: ConfigurationInput,
+  options: RecoverClusterOptions,
+): Promise<void> {
   validateConfig(conf);
   checkComponents({ fsm, logs, stable, snaps, trans });
   const members = copyConfiguration(configuration);
@@ -182,7 +197,7 @@ export async function recoverCluster(
   const { acceptDataLoss = false } = parseOptions('options', options);
   const checkedLogs = new CheckedLogs(logs);
   const hasState = await recoveryStep('failed to check for existing state', () =>
-    hasExistingState(logs, stable, snaps),
+    storesHaveState(logs, stable, snaps),
   );
   if (!hasState) {
     const text =

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { starvingCalls } from '../../dev/fixtures/retry-loop.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';
-import type { Clock } from '../../internal/time/clock.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
 import { ErrNotLeader } from '../../raft/errors.ts';
 import type { ObservationSink, RaftNode } from '../../raft/node.ts';
@@ -87,6 +88,16 @@ describe('autopilot', () => {
     raft.loseLeadership();
     raft.gainLeadership();
     expect([autopilot.isRunning(), clock.set.size]).toEqual([false, 0]);
+  });
+
+  it('lets the event loop turn while its methods are called in a loop', async () => {
+    const { autopilot } = setUpFakeLeader();
+    const calls = [
+      () => autopilot.addServer(b),
+      () => autopilot.removeServer('z'),
+      () => autopilot.stop(),
+    ];
+    expect(await starvingCalls(systemClock, calls)).toEqual([]);
   });
 
   it('stops when its node shuts down', async () => {

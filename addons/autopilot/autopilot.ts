@@ -11,6 +11,7 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { captureAsyncContext } from '../../internal/time/async-context.ts';
 import { type Clock, checkClock, systemClock } from '../../internal/time/clock.ts';
+import { paced } from '../../internal/time/turn-budget.ts';
 import { assertFiniteNumber, assertString } from '../../internal/validators.ts';
 import {
   assertServerName,
@@ -96,7 +97,7 @@ export class Autopilot {
     this.#isStarted = false;
     this.#parts.raft.deregisterObserver(this.#observer);
     this.#endLeadership();
-    return this.#ended;
+    return paced(this.#parts.clock, this.#ended);
   }
 
   /**
@@ -137,6 +138,10 @@ export class Autopilot {
    *   voter, `Raft.addVoter`
    */
   async addServer(server: { id: ServerID; address: ServerAddress }): Promise<void> {
+    await paced(this.#parts.clock, this.#addServer(server));
+  }
+
+  async #addServer(server: { id: ServerID; address: ServerAddress }): Promise<void> {
     checkObject('server', 'an object with id and address', server);
     const id = assertServerName('id', server.id);
     const address = assertServerName('address', server.address);
@@ -169,6 +174,10 @@ export class Autopilot {
    * `Raft.removeServer`. Go: `Autopilot.RemoveServer`.
    */
   async removeServer(id: ServerID): Promise<void> {
+    await paced(this.#parts.clock, this.#removeServer(id));
+  }
+
+  async #removeServer(id: ServerID): Promise<void> {
     assertString('id', id);
     const { raft } = this.#parts;
     if (serverOf(raft.getConfiguration().configuration(), id) === undefined) return;

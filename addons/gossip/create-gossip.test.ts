@@ -1,7 +1,9 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { needs } from '../../dev/fixtures/needs.ts';
 import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
+import { starvingCalls } from '../../dev/fixtures/retry-loop.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
+import { systemClock } from '../../internal/time/clock.ts';
 import { parseAddress } from './core/address.ts';
 import { createGossip } from './create-gossip.ts';
 import type { Gossip } from './gossip.ts';
@@ -46,6 +48,18 @@ function nextPeerEvent(gossip: Gossip, type: 'new_peer' | 'update' | 'peer_faile
 }
 
 describe('createGossip', () => {
+  it('lets the event loop turn while its methods are called in a loop', async () => {
+    const gossip = await start({ name: 'a' });
+    const calls = [
+      () => gossip.join([]),
+      () => gossip.join(['']),
+      () => gossip.close(),
+      () => gossip.join([]),
+      () => gossip.leave(),
+    ];
+    expect(await starvingCalls(systemClock, calls)).toEqual([]);
+  });
+
   it.for([
     { title: 'IPv4', bind: '127.0.0.1:0', options: {} },
     { title: 'IPv6', bind: '[::1]:0', options: {} },

@@ -2,7 +2,7 @@ import { assertOptions, checkFunction, throwInvalid } from '../../internal/check
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import { nextTurn } from '../../internal/time/next-turn.ts';
+import { paced, yieldIfDue } from '../../internal/time/turn-budget.ts';
 import { isError } from '../../internal/type-guards.ts';
 import {
   assertBoolean,
@@ -133,6 +133,10 @@ export class Gossip implements AsyncIterable<GossipEvent> {
    *   the reasons.
    */
   async join(addresses: readonly string[]): Promise<number> {
+    return await paced(this.#clock, this.#join(addresses));
+  }
+
+  async #join(addresses: readonly string[]): Promise<number> {
     listOf(assertString)('addresses', addresses);
     this.#checkOpen();
     const { signal } = this.#closing;
@@ -149,8 +153,6 @@ export class Gossip implements AsyncIterable<GossipEvent> {
     );
     const joined = errors.filter((error) => error === null).length;
     if (joined > 0 || addresses.length === 0) return joined;
-    // An invalid address fails without any I/O, and callers usually retry in a loop.
-    await nextTurn(this.#clock);
     throw new GossipError('ERR_GOSSIP_JOIN', `failed to join any member: ${errors.join('; ')}`);
   }
 
@@ -160,6 +162,10 @@ export class Gossip implements AsyncIterable<GossipEvent> {
    * afterwards. Go: `Leave`.
    */
   async leave(): Promise<void> {
+    await paced(this.#clock, this.#leave());
+  }
+
+  async #leave(): Promise<void> {
     this.#checkOpen();
     this.#runner.input({ kind: 'leave' });
     const timer = this.#clock.setTimer(LEAVE_TIMEOUT_MS, () => this.#left.resolve());
@@ -172,7 +178,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
    * Gossip.leave} was called first. Go: `Shutdown`.
    */
   async close(): Promise<void> {
-    if (this.#closing.signal.aborted) return;
+    if (this.#closing.signal.aborted) return await yieldIfDue(this.#clock);
     this.#closing.abort();
     this.#runner.stop();
     for (const join of this.#joins.values()) join.resolve('the node was closed');

@@ -6,6 +6,7 @@
  */
 import { invalidConfig } from '../../internal/checks.ts';
 import { needsNode } from '../../internal/needs-node.ts';
+import { rejectNextTurn } from '../../internal/time/next-turn.ts';
 import { isCommitTracking } from '../../raft/internal.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
 import type { Machine } from './map/replicated-map.ts';
@@ -45,5 +46,7 @@ export function startReplica<
   M extends Machine,
   Others extends Record<string, Machine> = Record<never, Machine>,
 >(options: ReplicaOptions<M, Others>): Promise<Replica<M, Others>> {
-  return assembleReplica(options, browser);
+  return assembleReplica(options, browser).catch((error: unknown) =>
+    rejectNextTurn(undefined, error),
+  );
 }

@@ -1,7 +1,6 @@
 import {
   bootstrapCluster,
   Configuration,
-  hasExistingState,
   type Raft,
   type ServerAddress,
   type ServerID,
@@ -18,6 +17,7 @@ import {
   randomOf,
   readRecord,
   serverOf,
+  storesHaveState,
   supportsClose,
   writeRecord,
 } from '../../raft/internal.ts';
@@ -84,7 +84,7 @@ export async function openRaft(options: OpenRaftOptions): Promise<Raft> {
   const transport: Transport = openTransport(provider, handler);
   try {
     // An admitted replica has a term, so this one is bootstrapping, possibly after a crash here.
-    if (!(await hasExistingState(logs, stable, snapshots))) {
+    if (!(await storesHaveState(logs, stable, snapshots))) {
       const singleVoter = new Configuration([{ id, address: peers.get(id) ?? '' }]);
       await bootstrapCluster(config, logs, stable, snapshots, transport, singleVoter);
     }

@@ -10,6 +10,7 @@ import {
   type TimeoutOptions,
 } from '../../index.ts';
 import { rejectNextTurn } from '../../internal/time/next-turn.ts';
+import { paced } from '../../internal/time/turn-budget.ts';
 import { assertIndex } from '../../internal/validators.ts';
 import { hasVote } from '../../raft/internal.ts';
 import type { TLSOptions } from '../../transport/index.ts';
@@ -332,7 +333,7 @@ export class Replica<
   async snapshot(index = 1): Promise<ClosableReader> {
     return await this.#call(() => {
       assertIndex('index', index);
-      return this.#runner.snapshot(index);
+      return paced(this.#runner.clock, this.#runner.snapshot(index));
     });
   }
 
@@ -440,7 +441,7 @@ export class Replica<
    * @returns rejects only with `ERR_INVALID_ARGUMENT`, before anything is closed
    */
   async close(timeout?: Timeout): Promise<void> {
-    await this.#runner.close(readTimeout(timeout));
+    await this.#call(() => paced(this.#runner.clock, this.#runner.close(readTimeout(timeout))));
   }
 
   /** Closes the replica at the end of an `await using` block. */

@@ -4,6 +4,7 @@ import { invalidConfig } from '../../internal/checks.ts';
 import { newDefaultLogger } from '../../internal/log/default-logger.ts';
 import { named } from '../../internal/log/logger.ts';
 import { systemRandom } from '../../internal/random.ts';
+import { rejectNextTurn } from '../../internal/time/next-turn.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';
 import { recordStartupFailure } from '../../store/internal.ts';
@@ -98,6 +99,6 @@ export function startReplica<
     // Invalid options are rejected before the store is open, so record the failure separately.
     if (typeof options?.data === 'string')
       await recordStartupFailure(storePath(options.data), error);
-    throw error;
+    return await rejectNextTurn(undefined, error);
   });
 }

@@ -1,7 +1,7 @@
 import { type Clock, hasFakeTimers, systemClock } from './clock.ts';
 
 /** How long work may run before it yields, so that heartbeats and reads are not delayed. */
-const SLICE_MS = 5;
+export const SLICE_MS = 5;
 
 type SliceClock = Pick<Clock, 'monotonicMs' | 'afterIO'>;
 

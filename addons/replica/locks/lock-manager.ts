@@ -95,11 +95,19 @@ export function newLockManager(locks: LockRunner, syncUntil: SyncUntil): LockMan
   const fail = (error: unknown): Promise<never> => rejectNextTurn(locks.options.clock, error);
   return {
     async request<T>(name: string, ...rest: unknown[]): Promise<T> {
-      const { call, callback } = parseRequestArguments(name, rest);
-      return await locks.hold<T>(call, (lock) => callback(lock)).catch(fail);
+      try {
+        const { call, callback } = parseRequestArguments(name, rest);
+        return await locks.hold<T>(call, (lock) => callback(lock));
+      } catch (error) {
+        return await fail(error);
+      }
     },
     async query(timeout) {
-      await syncUntil(readTimeout(timeout), locks.caughtUpPredicate()).catch(fail);
+      try {
+        await syncUntil(readTimeout(timeout), locks.caughtUpPredicate());
+      } catch (error) {
+        return await fail(error);
+      }
       const found: LockManagerSnapshot = { held: [], pending: [] };
       for (const { name, mode, server, token } of locks.table.list()) {
         (token === null ? found.pending : found.held).push({ name, mode, clientId: server });

@@ -74,7 +74,10 @@ describe('log compaction after a local snapshot', () => {
       peerOf(node, 'c').nextIndex = held + 1;
       const take = (retainableFrom = 1, ms = 0) => {
         const snapshot = { index: 12, term: 2, durableIndex: 12, retainableFrom };
-        return effectsOfKind(step(node, { kind: 'snapshotTaken', requestID: 1, ...snapshot }, ms), 'compactLog');
+        return effectsOfKind(
+          step(node, { kind: 'snapshotTaken', requestID: 1, ...snapshot }, ms),
+          'compactLog',
+        );
       };
       return { node, take };
     }

@@ -40,7 +40,12 @@ export const onSnapshotTaken: Handler<'snapshotTaken'> = (node, taken, now, out)
  * index back). The newer snapshot can have a later term but a lower index, if the leader has
  * replaced a user restore that was never committed. Go: `compactLogs`.
  */
-function compactLog(node: NodeState, taken: InputOf<'snapshotTaken'>, now: Now, out: Effects): void {
+function compactLog(
+  node: NodeState,
+  taken: InputOf<'snapshotTaken'>,
+  now: Now,
+  out: Effects,
+): void {
   const { index, term, durableIndex, retainableFrom } = taken;
   if (index < node.snapshotIndex || term < node.snapshotTerm) return;
   // Keeps the previous snapshot's term: a follower that just installed it continues from there.

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { turn } from '../../../dev/fixtures/runtime.ts';
+import { turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import type { MainInput } from '../../core/input.ts';
 import { ErrLeadershipLost, ErrRaftShutdown } from '../../errors.ts';
 import { SettableFuture } from '../../future.ts';
@@ -11,6 +11,7 @@ import { CoalescedRequest } from './coalesced-request.ts';
 function setUp(mapResult: (value: unknown) => MaybePromise<number> = Number) {
   const posted: MainInput[] = [];
   const node = {
+    clock: new VirtualTime().clock,
     pendingReplies: new PendingReplies(),
     isStopped: false,
     post: (input: MainInput) => void posted.push(input),

@@ -1,5 +1,6 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
+import { yieldIfDue } from '../../../internal/time/turn-budget.ts';
 import type { MainInput } from '../../core/input.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import { ErrEnqueueTimeout, ErrRaftShutdown } from '../../errors.ts';
@@ -9,7 +10,7 @@ import type { NodeContext } from '../shared/context.ts';
 import type { Waiter } from '../shared/pending-replies.ts';
 
 /** The subset of the node context that a request needs. */
-type RequestContext = Pick<NodeContext, 'pendingReplies' | 'isStopped' | 'post'>;
+type RequestContext = Pick<NodeContext, 'clock' | 'pendingReplies' | 'isStopped' | 'post'>;
 
 /** All callers who share one request. */
 class Batch<T> implements Waiter {
@@ -51,7 +52,7 @@ class Batch<T> implements Waiter {
 /**
  * Coalesces concurrent calls: all calls until the end of the current microtask queue share one
  * request to the core, and its result. Later calls make a new request, because the core may already
- * have handled the first.
+ * have handled the first. Once the turn's budget is used up, the request waits for the next turn.
  */
 export class CoalescedRequest<T> {
   readonly #context: RequestContext;
@@ -83,12 +84,15 @@ export class CoalescedRequest<T> {
   }
 
   #begin(first: SettableFuture<T>): void {
-    const { pendingReplies, post } = this.#context;
+    const { clock, pendingReplies, post } = this.#context;
     this.#batch = new Batch(first, this.#mapResult);
     const requestID = pendingReplies.open(this.#batch);
-    runMicrotask(() => {
+    const send = (): void => {
       this.#batch = null;
       post(this.#input(requestID));
-    });
+    };
+    const turn = yieldIfDue(clock);
+    if (turn === undefined) runMicrotask(send);
+    else void turn.then(send);
   }
 }

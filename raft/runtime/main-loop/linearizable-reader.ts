@@ -1,4 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
+import { yieldIfDue } from '../../../internal/time/turn-budget.ts';
 import { assertIndex } from '../../../internal/validators.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import { type Future, SettableFuture } from '../../future.ts';
@@ -33,14 +34,14 @@ export class LinearizableReader {
   /** Confirms with a quorum that this node is still the leader. */
   verifyLeader(): Future<void> {
     this.#context.telemetry.record('raft.verify_leader', 1);
-    const future = new SettableFuture<void>(this.#context.clock);
+    const future = this.#newFuture<void>();
     this.#verifications.submit(future);
     return future;
   }
 
   /** Requests an index to read at, and waits until the FSM has applied it. */
   readIndex(timeout: Timeout): Future<number> {
-    const future = new SettableFuture<number>(this.#context.clock);
+    const future = this.#newFuture<number>();
     const waitingFor = 'quorum confirmation or for the FSM to catch up';
     this.#enforceTimeout(
       future,
@@ -62,7 +63,7 @@ export class LinearizableReader {
     const pending = fsm.untilFinished(index);
     if (pending !== undefined) return pending.then(() => this.#readAt(index));
     if (fsm.fsmIndex <= this.#context.node.commitIndex) return index;
-    const retry = new SettableFuture<number>(this.#context.clock);
+    const retry = this.#newFuture<number>();
     this.#reads.submit(retry);
     return Promise.resolve(retry);
   }
@@ -70,7 +71,7 @@ export class LinearizableReader {
   /** Waits until the FSM has applied an index that may not be in the log yet. */
   waitForApplied(index: number, timeout: Timeout): Future<void> {
     assertIndex('index', index);
-    const future = new SettableFuture<void>(this.#context.clock);
+    const future = this.#newFuture<void>();
     this.#enforceTimeout(future, timeout, (limitMs) => {
       const upTo = this.#fsm.fsmIndex;
       return `entry ${index} was not applied within ${limitMs} ms (last applied: ${upTo})`;
@@ -88,12 +89,23 @@ export class LinearizableReader {
    */
   async #untilReadable(index: number, future: SettableFuture<void>): Promise<void> {
     const fsm = this.#fsm;
+    const turn = yieldIfDue(this.#context.clock);
+    if (turn !== undefined) await turn;
+    if (future.isSettled) return;
     await fsm.untilFinished(index, future);
     while (fsm.fsmIndex > this.#context.node.confirmedIndex && !future.isSettled) {
       if (this.#context.isStopped) throw ErrRaftShutdown;
       await this.#context.untilPublished();
       await fsm.untilFinished(index, future);
     }
+  }
+
+  /**
+   * A read yields to the event loop before it starts. If its result were delayed instead, a restore
+   * could begin to replace the state before the caller reads it.
+   */
+  #newFuture<T>(): SettableFuture<T> {
+    return new SettableFuture<T>(this.#context.clock, 'paced-by-operation');
   }
 
   /** Fails `future` when the caller's timeout expires or its signal is aborted. */

@@ -1,6 +1,7 @@
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
+import { CALLS_PER_TURN } from '../../../internal/time/turn-budget.ts';
 import { Effects } from '../../core/effect.ts';
 import type { MainInput, Proposal } from '../../core/input.ts';
 import { acceptsConfigurationChange } from '../../core/membership/membership.ts';
@@ -41,6 +42,7 @@ export class MainLoop {
   #turn: Turn = { startMs: 0 };
   #proposalCount = 0;
   #flushing = false;
+  #flushesInTurn = 0;
   #stopped = false;
   #idleWaiters: (() => void)[] = [];
   #capacityWaiters: (() => void)[] = [];
@@ -105,6 +107,7 @@ export class MainLoop {
 
   readonly #endTurn = (): void => {
     this.#turnScheduled = false;
+    this.#flushesInTurn = 0;
     this.#runInNodeContext(() => this.#pump());
   };
 
@@ -142,6 +145,9 @@ export class MainLoop {
    */
   flush(): void {
     if (this.#proposals.length === 0) return;
+    // A loop that flushes each of its commands would otherwise starve the event loop.
+    if (this.#flushesInTurn >= CALLS_PER_TURN) return;
+    this.#flushesInTurn += 1;
     this.#flushing = true;
     this.#runInNodeContext(() => this.#pump());
     this.#flushing = false;

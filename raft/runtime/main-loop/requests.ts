@@ -64,7 +64,8 @@ export class Requests {
   propose<Response>({ type, data, extensions }: Proposal, timeout: Timeout): EntryFuture<Response> {
     this.#context.telemetry.record(type === LogType.LogBarrier ? 'raft.barrier' : 'raft.apply', 1);
     const { timeoutMs, signal } = parseTimeout(timeout);
-    const future = new EntryFuture<Response>(this.#context.clock);
+    // A proposal waits for the end of the turn.
+    const future = new EntryFuture<Response>(this.#context.clock, 'paced-by-operation');
     const { fsm, config } = this.#context.dependencies;
     if (type === LogType.LogCommand) {
       const error = commandError(fsm, { data, extensions }, config.maxCommandSize);

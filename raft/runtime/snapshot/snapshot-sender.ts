@@ -8,7 +8,13 @@ import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
 import { hasOtherVoter, termOf } from '../../core/node-state.ts';
 import type { Progress } from '../../core/state-parts.ts';
-import { asError, CORRUPTION_ADVICE, ErrRaftShutdown, hasCode, isCorruptionError } from '../../errors.ts';
+import {
+  asError,
+  CORRUPTION_ADVICE,
+  ErrRaftShutdown,
+  hasCode,
+  isCorruptionError,
+} from '../../errors.ts';
 import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
 import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';

@@ -82,7 +82,13 @@ export class UserRestores {
     const enqueueTimer = timeoutMs > 0 ? clock.setTimer(timeoutMs, reject) : null;
     const pump = new ChunkPump(this.#context);
     const started = { startMs: null, reader: null, sink: null };
-    this.#requested.set(requestID, { source, pump, abortEarlierCommands, enqueueTimer, ...started });
+    this.#requested.set(requestID, {
+      source,
+      pump,
+      abortEarlierCommands,
+      enqueueTimer,
+      ...started,
+    });
     // Stop reading when the request settles, whatever the outcome.
     void future.error().then(() => this.drop(requestID));
     return requestID;

@@ -58,7 +58,7 @@ describe('snapshot()', () => {
   it('resolves after the log is compacted', async () => {
     const { nodes, time, raft, store, disk } = await startWithBlockedDeletes();
     const snapshot = raft.snapshot();
-    const seen = snapshot.then(() => [raft.stats().last_snapshot_index, store.firstIndex()]);
+    const seen = snapshot.then(() => [raft.stats()['last_snapshot_index'], store.firstIndex()]);
     expect(await errorAfter(time, disk, snapshot)).toBeNull();
     expect(await seen).toEqual(['12', 12]);
     await nodes.close();
