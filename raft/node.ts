@@ -302,7 +302,8 @@ export interface RaftNode {
    *
    * The FSM may block the event loop for up to `Config.restoreGracePeriod` while it restores. If the
    * leader is deposed meanwhile, it stops with `ERR_RESTORE_INTERRUPTED`, and returns to its
-   * previous state when it is restarted.
+   * previous state when it is restarted. An earlier restore that is still pending fails with the
+   * same error, but may take effect.
    *
    * A restore is atomic in a single-voter cluster, so restore there and add the other servers
    * afterwards. If the node crashes, or an error leaves the outcome unknown, retry on the leader.

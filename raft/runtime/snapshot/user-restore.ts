@@ -216,11 +216,13 @@ export class UserRestores {
       await this.#verifyLeader(restoreID);
     } catch (cause) {
       if (cause !== ErrLeadershipLost) throw cause;
+      // Every pending call fails with this error, including a restore that is stored but uncommitted.
       throw new RaftError(
         'ERR_RESTORE_INTERRUPTED',
-        'lost leadership while the state machine was restoring a backup, so the backup was not ' +
-          'stored or replicated. Restart this server to return it to its previous state. Before ' +
-          'you restore again, check the network, and that restoreGracePeriod on every server is ' +
+        'lost leadership while the state machine was loading a backup. That backup was discarded, ' +
+          'but an earlier restore that was still pending may take effect. Restart this server, ' +
+          'and check which state the cluster has. Before you restore again, check the network, ' +
+          'that no server has pre-vote disabled, and that restoreGracePeriod on every server is ' +
           'longer than the restore takes',
         { cause },
       );

@@ -16,12 +16,16 @@ const BACKUP = ['from', 'backup'];
 const BLOCK_MS = 400;
 const INTERRUPTED = { code: 'ERR_RESTORE_INTERRUPTED' };
 
-function restore({ raft }: TestNode): Future<void> {
-  const bytes = utf8(JSON.stringify(BACKUP));
+function restore({ raft }: TestNode, backup = BACKUP): Future<void> {
+  const bytes = utf8(JSON.stringify(backup));
   async function* read(): AsyncIterable<Uint8Array> {
     yield bytes;
   }
   return raft.restore(backupMeta(bytes.length), read());
+}
+
+function hasBackup({ applied }: TestNode): boolean {
+  return applied[0] === BACKUP[0];
 }
 
 /** Runs `after` once, when the FSM has loaded a snapshot but before its `restore` returns. */
@@ -101,7 +105,7 @@ describe('a leader that is deposed while its FSM restores', () => {
     expect(leader.applied).toEqual([...before, 'after']);
 
     await time.result(restore(next));
-    await time.until(() => nodes.nodes.every(({ applied }) => applied[0] === BACKUP[0]));
+    await time.until(() => nodes.nodes.every(hasBackup));
     await nodes.close();
   });
 
@@ -144,6 +148,29 @@ describe('a leader that is partitioned while its FSM restores', () => {
     await time.result(raft.shutdown(), 100);
     expect(await time.error(restoring)).toMatchObject({ code: 'ERR_RAFT_SHUTDOWN' });
     expect([raft.fatal, await leader.snaps.list()]).toEqual([null, []]);
+    await nodes.close();
+  });
+});
+
+describe('a leader that is deposed during the second of two overlapping restores', () => {
+  it('tells the first caller that its backup may take effect', async () => {
+    const { nodes, time, leader, raft, others } = await startWithLeader(3);
+    await time.result(raft.barrier());
+    hideFlag(leader, others);
+    // The followers install the first backup, but the no-op that completes the restore is lost.
+    const send = leader.transport.appendEntries.bind(leader.transport);
+    leader.transport.appendEntries = (id, address, request) =>
+      (request.entries?.length ?? 0) > 0 && others.some((node) => node.id === id && hasBackup(node))
+        ? Promise.reject(new Error('lost'))
+        : send(id, address, request);
+    const first = restore(leader);
+    await time.until(() => others.every(hasBackup));
+
+    blockInRestore(nodes, leader);
+    expect(await time.error(restore(leader, ['second']))).toMatchObject(INTERRUPTED);
+    const error = await time.error(first);
+    expect((await nodes.leader(others)).applied).toEqual(BACKUP);
+    expect(error?.message).toContain('an earlier restore that was still pending may take effect');
     await nodes.close();
   });
 });
