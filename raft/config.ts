@@ -98,8 +98,8 @@ export interface Config {
   /** The number of new entries that triggers a snapshot (§7). At least 0. Default: 8192. */
   snapshotThreshold: number;
   /**
-   * How long a leader may go without hearing from a quorum before it steps down. From 5 ms to
-   * `heartbeatTimeout`. Default: 500.
+   * How long a leader may go without hearing from a quorum before it steps down. During a
+   * restore, `restoreGracePeriod` applies instead. From 5 ms to `heartbeatTimeout`. Default: 500.
    */
   leaderLeaseTimeout: number;
   /** The node's unique, permanent server ID, at most 512 UTF-8 bytes. Required. */
@@ -156,17 +156,20 @@ export interface Config {
   slowApplyThreshold?: number;
   /**
    * The timeout for one store write or log read. If it expires, the disk is treated as failed: the
-   * node stops, giving up leadership, and must be restarted (raft#503). Closing a snapshot syncs
-   * all of its data and is allowed ten times as long. At least 5 ms. Default: ten election timeouts
-   * or 10,000, whichever is greater. No Go equivalent.
+   * node stops, giving up leadership, and must be restarted (raft#503). It then waits up to 10
+   * seconds for the hung write before `stopped` resolves. Closing a snapshot syncs all of its data
+   * and is allowed ten times as long. At least 5 ms. Default: ten election timeouts or 10,000,
+   * whichever is greater. No Go equivalent.
    */
   diskTimeout?: number;
   /**
    * How long this server tolerates silence during `restore()`, in milliseconds, because an FSM may
    * block the event loop while it loads a backup. A follower postpones elections for this long
-   * after a leader announces a restore, unless pre-vote is disabled. A leader waits this long for
-   * its followers. If the leader is partitioned during a restore, the cluster is unavailable for
-   * about this long. From 0 to 86,400,000. Default: 60,000. No Go equivalent.
+   * after a leader announces a restore, unless pre-vote is disabled: one voter without pre-vote is
+   * enough to fail a restore that blocks. A leader waits this long for its followers. If the leader
+   * is partitioned during a restore, the cluster can be unavailable for about this long. That
+   * leader can also report `Leader` for this long, even if it already has a successor. From 0 to
+   * 86,400,000. Default: 60,000. No Go equivalent.
    */
   restoreGracePeriod?: number;
   /**

@@ -357,8 +357,8 @@ export interface RaftNode {
    * shutdown, which ends any loop over it. Go: `Raft.LeaderCh`, which never closes it.
    *
    * Do not use this for mutual exclusion. A partitioned leader can take up to `leaderLeaseTimeout`
-   * to step down, so two nodes may both believe they are leader. Anything that must not happen
-   * twice has to go through the log as a command.
+   * to step down, or `restoreGracePeriod` during a restore, so two nodes may both believe they are
+   * leader. Anything that must not happen twice has to go through the log as a command.
    */
   leaderCh(): Channel<boolean>;
 
@@ -424,7 +424,9 @@ export interface RaftNode {
   /**
    * Resolves when the node has stopped: with the {@link RaftNode.fatal} error after a failure, or
    * with `null` after `shutdown()` or removal from the cluster. All background work has finished by
-   * then, unless shutdown timed out after 10 seconds. Never rejects. No Go equivalent.
+   * then, unless shutdown timed out after 10 seconds. If a write hangs, it therefore resolves 10
+   * seconds after `Config.diskTimeout` expires, or after 20 seconds by default. Never rejects. No Go
+   * equivalent.
    */
   readonly stopped: Promise<Error | null>;
 }

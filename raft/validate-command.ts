@@ -18,7 +18,7 @@ export function commandSizeError(
 /**
  * Returns an error if a command must not be appended, otherwise `null`. A bad entry stays in the
  * log: one that followers cannot receive stalls replication, and one that the FSM cannot apply
- * stops every node, even after a restart.
+ * stops every node that applies it, even after a restart.
  */
 export function commandError(
   fsm: FSM,

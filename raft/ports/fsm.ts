@@ -23,7 +23,8 @@ export interface FSM {
   /**
    * Applies one committed command. The return value, awaited if it is a promise, becomes
    * `ApplyFuture.response()`. It must be deterministic, depending only on the state and the entry
-   * (§5.3). Throwing or rejecting stops the node.
+   * (§5.3). Throwing or rejecting stops the node. A quorum has stored the entry, but a leader's own
+   * log store may not have it yet.
    *
    * The entry is a copy, which the FSM may keep or modify. It is identical on every server and
    * after a restart: `data` is a plain `Uint8Array` whose bytes are not shared, and `appendedAt` is

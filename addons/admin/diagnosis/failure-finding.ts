@@ -33,7 +33,7 @@ function applyAdvice(id: string, name: string, entry: string): Advice[] {
   const batch = 'to find the entry in the batch, start one server with `maxAppendEntries: 1`';
   return [
     step(
-      `if any server has ever applied this entry (the others are still running, or only a new release fails): ` +
+      `if any server has ever applied this entry (the others still accept writes, or only a new release fails): ` +
         `start ${name} with the code that applied it, and change nothing else`,
       ['start'],
       [id],

@@ -24,9 +24,9 @@ export interface StateMachine {
   readonly version?: number;
   /**
    * Applies one command. It must be deterministic, depending only on its arguments and the state.
-   * Return errors instead of throwing: a throw stops all replicas. The caller receives a deep copy
-   * of the result. Copies of errors and other class instances keep their class and properties, but
-   * not `#private` fields.
+   * Return errors instead of throwing: a throw stops every replica that applies the command. The
+   * caller receives a deep copy of the result. Copies of errors and other class instances keep their
+   * class and properties, but not `#private` fields.
    *
    * @param log a copy of the entry, with its index and the time at which the leader appended it
    * @param version the active version at this entry
