@@ -155,6 +155,9 @@ export type RaftErrorCode =
  * match on the stable `code`. Errors shared with hashicorp/raft keep its messages, so log-based
  * alerts continue to work. `cause` holds the underlying error, if any.
  *
+ * All callers share the exported constants. Wrap one with `new Error(message, { cause })` before it
+ * leaves a request handler, because web frameworks and error reporters write to errors.
+ *
  * Custom stores may throw it too: use `ERR_STORE_CORRUPT` to report corrupt data to the node.
  *
  * @example

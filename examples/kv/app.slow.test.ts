@@ -4,6 +4,7 @@ import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { ErrRaftShutdown } from 'quorate';
 import { replicatedMap, startReplica } from 'quorate/replica';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
@@ -60,6 +61,21 @@ describe('the key-value store', () => {
     const response = await app.inject({ method, url, payload, headers });
     expect(response.statusCode).toBe(status);
     expect(records.has('k')).toBe(false);
+  });
+
+  it('wraps a sentinel error before Fastify receives it', async () => {
+    const machine = replicatedMap<string, unknown>();
+    const data = await mkdtemp(join(tmpdir(), 'quorate-kv-'));
+    const peers = { a: await freeAddress() };
+    const settings = { cluster: 'kv', id: 'a', peers, data, machine, logger: silentLogger };
+    const replica = await startReplica(settings);
+    await replica.close();
+    await rm(data, { recursive: true });
+    const errors: Error[] = [];
+    const closed = storeApp(replica, machine);
+    closed.addHook('onError', async (_request, _reply, error) => errors.push(error));
+    await closed.inject({ method: 'POST', url: '/snapshot' });
+    expect(errors[0]?.cause).toBe(ErrRaftShutdown);
   });
 
   it('accepts any string as a key and any JSON value', async () => {
