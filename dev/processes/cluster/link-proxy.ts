@@ -30,6 +30,7 @@ export class LinkProxy {
   #state: LinkState = 'open';
   #delayMs = 0;
   #isRecording = false;
+  #lastRequestText: string | null = null;
   /** The traffic captured since `record()` was called. */
   readonly recordings: LinkRecording[] = [];
 
@@ -59,6 +60,14 @@ export class LinkProxy {
     }
   }
 
+  /**
+   * Cuts the link once, when the target responds to a request that contains `text`. The target has
+   * then handled that request, but the response is lost. Applies to new connections.
+   */
+  cutAfterRequest(text: string): void {
+    this.#lastRequestText = text;
+  }
+
   /** Starts recording the traffic on new connections. */
   record(): void {
     this.#isRecording = true;
@@ -75,8 +84,19 @@ export class LinkProxy {
       return;
     }
     const to = connect({ host: '127.0.0.1', port: portOf(this.#target), noDelay: true });
+    if (this.#lastRequestText !== null) this.#watchForLastRequest(from, to, this.#lastRequestText);
     this.#forward(from, to, this.#recorder('requests'));
     this.#forward(to, from, this.#recorder('replies'));
+  }
+
+  #watchForLastRequest(from: Socket, to: Socket, text: string): void {
+    const requests: Uint8Array[] = [];
+    from.on('data', (bytes) => requests.push(bytes));
+    to.on('data', () => {
+      if (this.#lastRequestText !== text || !Buffer.concat(requests).includes(text)) return;
+      this.#lastRequestText = null;
+      this.set('cut');
+    });
   }
 
   #recorder(direction: LinkRecording['direction']): (bytes: Uint8Array) => void {
