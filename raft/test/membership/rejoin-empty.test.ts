@@ -58,7 +58,7 @@ async function expectNoElection({ time }: TestCluster, { raft }: TestNode): Prom
   await time.pass(1000);
   const { servers } = raft.getConfiguration().configuration();
   expect(servers.map(({ id }) => id)).toEqual(['a']);
-  expect(raft.stats().state).toBe('Follower');
+  expect(raft.stats()['state']).toBe('Follower');
 }
 
 /** Reconnects a, and checks that it can lead and has every acknowledged command. */
