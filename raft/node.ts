@@ -183,8 +183,8 @@ export interface RaftNode {
    *
    * A removed server without pre-vote may return with a newer term than the leader's. The leader
    * then adds it as a nonvoter and steps down, and the call fails with {@link ErrLeadershipLost}.
-   * Retry on the next leader to promote it. The server remains a nonvoter even if it stops
-   * responding and the call fails with `ERR_SERVER_NOT_READY` instead.
+   * Retry on the next leader to promote it, with the new `prevIndex` if you pass one. The server
+   * remains a nonvoter even if it stops responding and the call fails with `ERR_SERVER_NOT_READY`.
    *
    * @param prevIndex if above 0, the change fails unless the latest configuration has this index
    * @param timeout how long the change may wait to start, in milliseconds; 0 for no limit. A signal

@@ -43,8 +43,8 @@ export function endLeadership(node: NodeState, now: Now, out: Effects): void {
   out.cancelTimer('lease');
   for (const catchUp of leadership.catchUps.values()) {
     // ErrNotLeader promises that nothing has changed.
-    const wasAdmitted = catchUp.peer.admittedIndex > 0;
-    finishCatchUp(catchUp, wasAdmitted ? ErrLeadershipLost : ErrNotLeader, out);
+    const wasAdded = catchUp.peer.ignoreTermUntilIndex > 0;
+    finishCatchUp(catchUp, wasAdded ? ErrLeadershipLost : ErrNotLeader, out);
   }
   if (leadership.removal !== null) out.fail(leadership.removal.requestID, ErrNotLeader);
   for (const peer of [...leadership.peers.values(), ...leadership.removedPeers]) {

@@ -236,10 +236,10 @@ export class Progress {
    */
   joining: 'verifying' | 'catching-up' | null = null;
   /**
-   * The configuration entry that admitted this server although it has a newer term, or 0. That term
+   * The configuration entry that added this server although it has a newer term, or 0. That term
    * does not depose the leader until the entry is committed.
    */
-  admittedIndex = 0;
+  ignoreTermUntilIndex = 0;
   /** The last entry to send to a removed server, so that it learns of its removal. */
   lastIndexToSend = Number.MAX_SAFE_INTEGER;
   /** True when replication to this server has ended. */

@@ -178,7 +178,7 @@ export const onCatchUp: Handler<'catchUp'> = (node, { catchUp }, now, out) => {
   const { leadership } = peer;
   if (node.leadership !== leadership || catchUpOf(peer) !== catchUp) return;
   catchUp.reported = false;
-  if (catchUp.hasNewerTerm) return admitWithNewerTerm(node, catchUp, now, out);
+  if (catchUp.hasNewerTerm) return addWithNewerTerm(node, catchUp, now, out);
   const isReady = hasCaughtUp(node, catchUp, now);
   if (catchUp.failure !== null) {
     const what = change.command === ConfigurationChangeCommand.AddVoter ? 'voter' : 'nonvoter';
@@ -195,13 +195,13 @@ export const onCatchUp: Handler<'catchUp'> = (node, { catchUp }, now, out) => {
 };
 
 /**
- * Admits a server that has a newer term, such as a removed server without pre-vote. It rejects this
+ * Adds a server that has a newer term, such as a removed server without pre-vote. It rejects this
  * leader, and only an election can raise the cluster's term. If the leader just stepped down, the
  * next one would not contact the server, which would keep raising its term and defeat every retry.
  * So the leader first commits the server as a nonvoter, or a voter's new address, and only then
  * lets the server's term depose it.
  */
-function admitWithNewerTerm(node: NodeState, catchUp: CatchUp, now: Now, out: Effects): void {
+function addWithNewerTerm(node: NodeState, catchUp: CatchUp, now: Now, out: Effects): void {
   const { change, requestID } = catchUp;
   const { leadership } = catchUp.peer;
   if (leadership.transfer !== null) {
@@ -214,18 +214,18 @@ function admitWithNewerTerm(node: NodeState, catchUp: CatchUp, now: Now, out: Ef
   }
   finishCatchUp(catchUp, null, out);
   // A voter that is added as a nonvoter keeps its vote, and changes only its address.
-  const admission = { ...change, command: ConfigurationChangeCommand.AddNonvoter };
-  const next = configurationAfter(node, admission, requestID, out);
+  const asNonvoter = { ...change, command: ConfigurationChangeCommand.AddNonvoter };
+  const next = configurationAfter(node, asNonvoter, requestID, out);
   if (next === null) return;
   const mustPromote = !isNonvoter(catchUp) && !hasVote(next, change.serverID);
-  changeConfiguration(node, leadership, admission, next, mustPromote ? null : requestID, now, out);
+  changeConfiguration(node, leadership, asNonvoter, next, mustPromote ? null : requestID, now, out);
   const peer = leadership.peers.get(change.serverID);
-  if (peer !== undefined) peer.admittedIndex = node.configurations.latestIndex;
+  if (peer !== undefined) peer.ignoreTermUntilIndex = node.configurations.latestIndex;
   // The request stays open, and normally fails when the leader steps down.
   if (mustPromote) startCatchUp(node, leadership, change, requestID, now, out);
 }
 
-/** Cancels a pending membership change, leaving the configuration unchanged. */
+/** Cancels a pending membership change. A server that is already a nonvoter remains one. */
 export const onStopCatchUp: Handler<'stopCatchUp'> = (node, { requestID }, _now, out) => {
   const { leadership } = node;
   if (leadership?.removal?.requestID === requestID) leadership.removal = null;

@@ -153,17 +153,16 @@ function joinRejectionReason(
     return isFinal && input.peer.joining === 'verifying' ? error.message : null;
   }
   const { acknowledged } = catchUp;
-  if (acknowledged !== null) return dataLossReason(acknowledged, reply);
-  // A former member may have a newer term, and entries that were never committed.
-  if (isFromThisCluster(node, reply)) return null;
-  const former = formerMemberAt(node, input.peer, reply);
-  if (former === undefined && reply.term > input.peer.leadership.term) {
+  if (reply.term > input.peer.leadership.term && !mayHaveNewerTerm(node, catchUp, reply)) {
     return (
       `expected a term of at most ${input.peer.leadership.term}, got ` +
       `${reply.term}: the server may belong to another cluster. ${RESET_HINT}`
     );
   }
-  if (reply.kind !== 'AppendEntriesResponse') return null;
+  if (acknowledged !== null) return dataLossReason(acknowledged, reply);
+  // A former member may have entries that were never committed.
+  if (isFromThisCluster(node, reply) || reply.kind !== 'AppendEntriesResponse') return null;
+  const former = formerMemberAt(node, input.peer, reply);
   const { lastLog } = reply;
   // A server that was reachable at its removal had already truncated any conflicting entries.
   const mayHaveOwnEntries = former !== undefined && former.held === null;
@@ -189,19 +188,26 @@ function formerMemberAt(node: NodeState, peer: Progress, reply: Reply): FormerMe
 }
 
 /**
- * Returns true if a server that passed the checks has a newer term, and so must become a member
- * before it can catch up. A member's log is overwritten without further checks. A former member
- * whose log has grown since its removal may have formed its own cluster, so it is not admitted:
- * the leader steps down, and the next attempt compares the logs.
+ * Returns true if there is enough evidence that a server with a newer term belongs to this cluster.
+ * Such a server becomes a member before its log can be compared with the leader's.
  */
-function mustAdmitFirst(node: NodeState, catchUp: CatchUp, reply: Reply | undefined): boolean {
-  const { peer, acknowledged } = catchUp;
-  if (reply === undefined || reply.term <= peer.leadership.term) return false;
-  if (node.config.protocolVersion < 2) return false; // Its log entries cannot list nonvoters.
-  if (acknowledged !== null || isFromThisCluster(node, reply)) return true;
+function mayHaveNewerTerm(node: NodeState, { peer, acknowledged }: CatchUp, reply: Reply): boolean {
+  if (isFromThisCluster(node, reply)) return true;
+  if (reply.kind !== 'AppendEntriesResponse') return false;
+  if (acknowledged !== null) return reply.lastLog <= lastIndexOf(node);
   const former = formerMemberAt(node, peer, reply);
-  if (former === undefined || reply.kind !== 'AppendEntriesResponse') return false;
+  if (former === undefined) return false;
+  // A server that was down at its removal may have uncommitted entries. If it was reachable, later
+  // entries suggest that it has formed its own cluster.
   return former.held === null || reply.lastLog <= former.removedAt;
+}
+
+/** Returns true if a server that passed the checks must become a member before it can catch up. */
+function mustAddFirst(node: NodeState, { peer }: CatchUp, reply: Reply | undefined): boolean {
+  // The log entries of earlier protocol versions cannot list nonvoters.
+  return (
+    reply !== undefined && reply.term > peer.leadership.term && node.config.protocolVersion >= 2
+  );
 }
 
 function hasUnverifiedData(node: NodeState, peer: Progress, reply: Reply): boolean {
@@ -256,7 +262,7 @@ export function checkCatchUpReply(
   if (catchUp.peer.joining === null) return true;
   const reason = joinRejectionReason(node, catchUp, input, outcome);
   if (reason !== null) catchUp.failure = serverNotReadyError(catchUp, reason);
-  else if (mustAdmitFirst(node, catchUp, outcome.reply)) catchUp.hasNewerTerm = true;
+  else if (mustAddFirst(node, catchUp, outcome.reply)) catchUp.hasNewerTerm = true;
   else return true;
   catchUp.peer.hasEnded = true;
   postCatchUp(catchUp, out);

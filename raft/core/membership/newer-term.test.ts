@@ -38,11 +38,11 @@ function leader(): NodeState {
 describe('adding a server that has a newer term', () => {
   it('commits a former member as a nonvoter before the leader steps down', () => {
     const node = leader();
-    const admitted = runMainLoop(node, respondToProbe(node, add(node, 'd'), NEWER));
+    const added = runMainLoop(node, respondToProbe(node, add(node, 'd'), NEWER));
     expect(serverOf(node.configurations.latest, 'd')?.suffrage).toBe(ServerSuffrage.Nonvoter);
-    expect(effectsOfKind(admitted, 'bindEntry')).toEqual([]);
+    expect(effectsOfKind(added, 'bindEntry')).toEqual([]);
 
-    const beat = singleEffect(admitted, 'sendHeartbeat');
+    const beat = singleEffect(added, 'sendHeartbeat');
     const rejection = { ...NEWER, success: false };
     heartbeatReplied(node, beat, rejection);
     expect(leadershipOf(node).isResigning).toBe(false);
@@ -54,7 +54,7 @@ describe('adding a server that has a newer term', () => {
     expect(singleEffect(deposed, 'fail').error).toBe(ErrLeadershipLost);
   });
 
-  it('admits a server that has the cluster ID, even if its removal is forgotten', () => {
+  it('adds a server that has the cluster ID, even if its removal is forgotten', () => {
     const node = establishedLeader();
     node.clusterID = CLUSTER;
     runMainLoop(node, respondToProbe(node, add(node, 'd'), { ...NEWER, clusterID: CLUSTER }));
@@ -71,11 +71,15 @@ describe('adding a server that has a newer term', () => {
     expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestID: REQUEST_ID, index: 3 });
   });
 
-  it('does not admit a former member whose log has grown since its removal', () => {
+  it.each([
+    ['a former member whose log has grown since its removal', 'd', {}, 3],
+    ['a longer log at the new address of a voter', 'c', { serverAddress: 'x:1' }, 50_000],
+  ])('rejects %s without stepping down', (_what, id, more, lastLog) => {
     const node = leader();
     step(node, { kind: 'propose', proposals: [command] });
-    runMainLoop(node, respondToProbe(node, add(node, 'd'), { ...NEWER, lastLog: 3 }));
-    expect(serverOf(node.configurations.latest, 'd')).toBeUndefined();
+    const out = runMainLoop(node, respondToProbe(node, add(node, id, more), { term: 9, lastLog }));
+    expect(singleEffect(out, 'fail').error.message).toContain('may belong to another cluster');
+    expect([node.configurations.latestIndex, node.currentTerm]).toEqual([1, 2]);
   });
 
   it('fails without an election while another change is uncommitted', () => {

@@ -72,8 +72,8 @@ export function removalQuorumError(
   if (silent.length > 0) sentences.push(`Start or remove ${silent.join(', ')} first`);
   if (behind.length > 0) {
     sentences.push(
-      `No entry of this leader's term has been accepted by ${behind.join(', ')}: retry after ` +
-        'catch-up, or restore again if a restore was interrupted',
+      `No entry of this leader's term has been accepted by ${behind.join(', ')}. Retry ` +
+        'after catch-up, or see docs/operations/troubleshooting.md#a-server-has-diverged',
     );
   }
   return new RaftError('ERR_NO_QUORUM', sentences.join('. '));

@@ -31,21 +31,21 @@ import {
 
 /**
  * Returns the RPC outcome after verifying that the reply came from the expected peer. A newer term
- * counts as a failure while the entry that admitted its sender is uncommitted, because stepping
+ * counts as a failure while the entry that added its sender is uncommitted, because stepping
  * down could lose that entry. Ignoring a reply is always safe: the network could have dropped it.
  */
 function verifyPeerReply<Reply extends WithRPCHeader & { readonly term: number }>(
   node: NodeState,
   sent: { readonly peer: Progress; readonly sentAtMs: number; readonly outcome: RPCOutcome<Reply> },
 ): RPCOutcome<Reply> {
-  const { server, leadership, admittedIndex } = sent.peer;
+  const { server, leadership, ignoreTermUntilIndex } = sent.peer;
   const outcome = verifyOutcome(node, server.id, sent.outcome, sent.sentAtMs, server.address);
   const { reply } = outcome;
   if (reply === undefined || reply.term <= leadership.term) return outcome;
-  if (node.commitIndex >= admittedIndex) return outcome;
+  if (node.commitIndex >= ignoreTermUntilIndex) return outcome;
   const text =
     `${server.id} has the newer term ${reply.term}: this leader will step down once the ` +
-    `configuration at index ${admittedIndex} is committed`;
+    `configuration at index ${ignoreTermUntilIndex} is committed`;
   return { error: new RaftError('ERR_SERVER_NOT_READY', text) };
 }
 
