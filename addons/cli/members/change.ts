@@ -89,4 +89,11 @@ export async function changeMembers(
   if (action !== 'remove') return;
   const why = isReplica ? ': a restarted replica tries to rejoin' : '';
   prompter.print(`do: unless you want ${id} back, keep it stopped${why}`);
+  const down = members.filter((one) => one.id !== id && !view.running.has(one.id));
+  if (isReplica || down.length === 0) return;
+  // A replica votes only for servers that have the entry at which it was admitted.
+  prompter.print(
+    `do: if you start ${id} without its data, give it a new ID. The removal has not reached ` +
+      `${down.map((one) => printable(one.id)).join(', ')}, so the old ID could cause split brain`,
+  );
 }
