@@ -34,6 +34,7 @@ describe('starting and stopping', () => {
   it('leaves no timers running after shutdown', async () => {
     const { nodes, time } = await cluster(1);
     await nodes.close();
+    await time.pass(0);
     const { eventsRun } = time.scheduler;
     await time.pass(60_000);
     expect(time.scheduler.eventsRun).toBe(eventsRun);

@@ -20,10 +20,10 @@ describe('yieldIfDue', () => {
   it('delays a call after a slow one, but only in the same turn', async () => {
     await turn();
     const now = vi.spyOn(systemClock, 'monotonicMs').mockReturnValue(0);
-    expect(yieldIfDue(undefined)).toBeUndefined();
+    expect(yieldIfDue(systemClock)).toBeUndefined();
     now.mockReturnValue(SLICE_MS);
-    await expect(yieldIfDue(undefined)).resolves.toBeUndefined();
+    await expect(yieldIfDue(systemClock)).resolves.toBeUndefined();
     now.mockReturnValue(10 * SLICE_MS);
-    expect(yieldIfDue(undefined)).toBeUndefined();
+    expect(yieldIfDue(systemClock)).toBeUndefined();
   });
 });

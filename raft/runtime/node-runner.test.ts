@@ -63,6 +63,7 @@ describe('shutdown', () => {
     expect(counts).toEqual(futures.map(() => 1));
     expect([inFlight.outcome(), waiting.outcome()]).toEqual(['unknown', 'not-applied']);
     for (const node of others) await time.result(node.stop());
+    await time.pass(0);
     const { eventsRun } = time.scheduler;
     await time.pass(10 * SHUTDOWN_TIMEOUT_MS);
     expect([time.scheduler.eventsRun - eventsRun, leader.transport.consumer().closed]).toEqual([

@@ -11,6 +11,7 @@ import {
 } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
+import { FAKE_CALLS_PER_TURN } from '../../../internal/time/turn-budget.ts';
 import { FakeRaft } from '../../../testing/fake/fake-raft.ts';
 import { MockFSM } from '../../../testing/kit/mock-fsm.ts';
 import type { RaftNode } from '../../node.ts';
@@ -73,14 +74,15 @@ describe('a loop over an API call', () => {
       () => raft.leaderCh().receive(AbortSignal.abort()),
       () => raft.leaderCh().send(true),
     ];
-    expect(await starvingCalls(systemClock, calls)).toEqual([]);
+    expect(await starvingCalls(systemClock, calls, FAKE_CALLS_PER_TURN)).toEqual([]);
   });
 
   it('lets the event loop turn without a node', async () => {
     const { nodes, leader, raft } = await startWithLeader(1);
     const members = raft.getConfiguration().configuration();
     await nodes.close();
-    const { config, fsm, store, snaps, transport } = leader;
+    const { fsm, store, snaps, transport } = leader;
+    const config = { ...leader.config, clock: systemClock };
     const calls = [
       () => newRaft({ ...config, localID: '' }, fsm, store, store, snaps, transport),
       () => hasExistingState(store, store, snaps),

@@ -240,12 +240,13 @@ describe('snapshot installation', () => {
   // Covers S120, S163
   it('does not delay the follower’s shutdown', async () => {
     const { nodes, time, leader, away: lagging } = await behindSnapshot();
+    const disk = new Gate();
     const open = leader.snaps.open.bind(leader.snaps);
     leader.snaps.open = async (id) => {
       const { meta, reader } = await open(id);
       async function* stuck() {
         yield* reader;
-        await new Promise(() => {});
+        await disk.pass();
       }
       return { meta, reader: stuck() };
     };
@@ -256,6 +257,7 @@ describe('snapshot installation', () => {
     expect(await time.error(lagging.raft.shutdown())).toBeNull();
     expect(time.scheduler.nowMs - before).toBeLessThan(100);
     expect(lagging.raft.state()).toBe(RaftState.Shutdown);
+    disk.open();
     await nodes.close();
   });
 

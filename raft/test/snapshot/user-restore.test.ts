@@ -229,7 +229,7 @@ describe('a restore that fails', () => {
   });
 
   // Covers S153
-  it.each<[string, (node: TestNode) => void]>([
+  it.each<[string, (node: TestNode, disk: Gate) => void]>([
     [
       'failed to create snapshot: bad disk',
       ({ snaps }) => {
@@ -242,8 +242,11 @@ describe('a restore that fails', () => {
     ],
     [
       'failed to create snapshot: the snapshot store stalled for 10000 ms',
-      ({ snaps }) => {
-        snaps.create = () => new Promise(() => {});
+      ({ snaps }, disk) => {
+        snaps.create = async () => {
+          await disk.pass();
+          throw new Error('bad disk');
+        };
       },
     ],
     [
@@ -252,11 +255,13 @@ describe('a restore that fails', () => {
     ],
   ])('reports the snapshot store error: %s', async (text, injectFault) => {
     const { cluster, time, leader, raft } = await started();
-    injectFault(leader);
+    const disk = new Gate();
+    injectFault(leader, disk);
     const error = await time.error(raft.restore(metaOf(NEW), bytesOf(NEW)));
     expect(error?.message).toBe(text);
     await applyAll(cluster, leader, ['next']);
     expect(leader.applied.at(-1)).toBe('next');
+    disk.open();
     await cluster.close();
   });
 
