@@ -21,8 +21,10 @@ it('parses a simulator trace and ends with the invariant violation', async () =>
   playback.play(Number.POSITIVE_INFINITY);
   const { servers } = playback.frame;
   expect(servers.map(({ id }) => id)).toEqual(['n1', 'n2', 'n3']);
+  // A trace shows a commit only when a command is applied, and elections can follow the last one.
+  const lastCommand = /applies (\d+):/.exec(trace.findLast((line) => / applies /.test(line)) ?? '');
   for (const { commitIndex, entries } of servers) {
-    expect(commitIndex).toBe(committed);
+    expect(commitIndex).toBe(Number(lastCommand?.[1]));
     expect(entries.at(-1)?.index).toBe(committed);
   }
   expect(recording.events.at(-1)?.text).toBe(
