@@ -72,8 +72,14 @@ export class IdleOperator {
       maxCalls: MAX_TRANSFER_CALLS,
       retryMs: this.#timing.electionTimeoutMs,
       call: (raft) => raft.leadershipTransferToServer(target.id, target.address),
-      isDone: () => target === this.#cluster.newestLeader(),
+      // A client's last membership change may still remove or demote the target.
+      isDone: () => target === this.#cluster.newestLeader() || this.#hasLostVote(target),
     });
+  }
+
+  #hasLostVote({ id }: SimNode): boolean {
+    const configuration = this.#cluster.newestLeader()?.raft?.getConfiguration().configuration();
+    return configuration !== undefined && !isVoter(configuration, id);
   }
 
   #add(node: SimNode): Promise<void> {
