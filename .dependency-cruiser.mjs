@@ -35,7 +35,7 @@ const TLS_OPTIONS = '^transport/stream/read-tls-options\\.ts$';
 /** The simulator's invariants, and the helpers that they call. */
 const INVARIANTS = [
   '^testing/sim/invariants/',
-  '^testing/sim/checker/(log-facts|member-changes|reference-rules|snapshot-state)\\.ts$',
+  '^testing/sim/checker/(log-facts|member-changes|reference-rules|snapshot-state|sole-voter)\\.ts$',
   '^testing/sim/(disk/file-tree|world/delays|world/trace)\\.ts$',
 ];
 

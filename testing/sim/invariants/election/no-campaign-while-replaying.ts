@@ -1,5 +1,6 @@
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { NodeView } from '../../checker/node-view.ts';
+import { endOf } from '../../checker/reference-rules.ts';
 
 /**
  * A server that was removed and emptied does not campaign until its log extends past the entries
@@ -11,7 +12,7 @@ export const noCampaignWhileReplaying: Invariant = {
   source: "Ongaro's thesis, §3.8 (a server that loses its state must rejoin as a new server)",
   watch(facts, violated) {
     const check = (node: NodeView): void => {
-      const lastIndex = node.raft?.lastIndex() ?? 0;
+      const lastIndex = endOf(node.disk.issued).index;
       const historyEnd = facts.historyEndOf(node);
       if (historyEnd === undefined || lastIndex > historyEnd) return;
       violated(
