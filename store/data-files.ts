@@ -6,7 +6,7 @@ import { RaftError } from '../internal/raft-error.ts';
 import { QUORATE } from '../internal/text.ts';
 import { hasCode } from '../raft/errors.ts';
 import { corrupt } from './entry-codec.ts';
-import { checkPages } from './lmdb/lmdb-check.ts';
+import { checkMetadata, checkPages } from './lmdb/lmdb-check.ts';
 import { PageReader } from './lmdb/page-reader.ts';
 import { isSegmentName, LOG_DIRECTORY } from './wal/manifest.ts';
 import { checkTransaction, readWatermark, type Watermark } from './watermark.ts';
@@ -125,7 +125,7 @@ export async function checkNoPreviousStore(
  * Throws unless LMDB can open or create a store in the directory, because lmdb-js segfaults when
  * LMDB rejects a file. Returns the watermark, after checking that the data file is not behind it.
  */
-export async function checkDirectory(path: string): Promise<Watermark> {
+export async function checkDirectory(path: string, skipPageChecks: boolean): Promise<Watermark> {
   await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
   if ((await stat(join(path, RESET_MARKER_FILE)).catch(nullIfMissing)) !== null) {
     const text = `a reset was interrupted: run "${QUORATE} reset" on the data directory again`;
@@ -138,7 +138,8 @@ export async function checkDirectory(path: string): Promise<Watermark> {
   const sizeBytes = await usableSize(file);
   if (sizeBytes > 0) {
     const reader = await openDataFile(file, watermark.transaction > 0 || (await hasSegments(path)));
-    await checkPages(reader).finally(() => reader.close());
+    const check = skipPageChecks ? checkMetadata : checkPages;
+    await check(reader).finally(() => reader.close());
     checkTransaction(file, reader.meta.transaction, watermark.transaction);
     if (lockBytes === 0) await checkFreeSpace(path);
     return watermark;

@@ -87,7 +87,16 @@ export interface Platform {
 /** The options that a {@link Platform} reads. */
 type PlatformOptions = Pick<
   AllReplicaOptions<AnyMachine>,
-  'id' | 'cluster' | 'data' | 'listen' | 'tls' | 'logger' | 'config' | 'peers' | 'join'
+  | 'id'
+  | 'cluster'
+  | 'data'
+  | 'skipPageChecks'
+  | 'listen'
+  | 'tls'
+  | 'logger'
+  | 'config'
+  | 'peers'
+  | 'join'
 >;
 
 const MAX_POOL = 3;

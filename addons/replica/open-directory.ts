@@ -18,10 +18,11 @@ export const storePath = (data: string): string => join(data, 'raft');
 export async function openDirectory(
   data: string,
   logger: Logger | null = null,
+  skipPageChecks = false,
 ): Promise<Required<ReplicaStore>> {
   // Check before creating the store, so that nothing is written to a Go server's directory.
   await assertNoGoStoreFiles(data);
-  const store = await newWALStore({ path: storePath(data) });
+  const store = await newWALStore({ path: storePath(data), skipPageChecks });
   try {
     const snapshots = await newFileSnapshotStore(data, RETAINED_SNAPSHOTS, logger);
     return Object.assign(store, { snapshots });

@@ -123,6 +123,14 @@ export interface AllReplicaOptions<
   /** A persistent data directory used only by this replica. Omit it for a diskless worker. */
   readonly data?: string;
   /**
+   * Opens `data` without checking the structure of its LMDB pages, as a last resort for a replica
+   * whose data exists nowhere else. **Copy the directory first**, because a corrupt page can crash
+   * the process or destroy more data. Database names, meta pages, the watermark and checksums are
+   * still checked, and a warning is written to standard error. Use it for one start; see
+   * `docs/operations/disaster-recovery.md`. Default: false.
+   */
+  readonly skipPageChecks?: boolean;
+  /**
    * A store to use instead of `data`, for example in a browser. The replica closes it on shutdown.
    */
   readonly store?: ReplicaStore;

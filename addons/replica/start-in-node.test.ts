@@ -1,12 +1,13 @@
 import net from 'node:net';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
 import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { newLineLogger } from '../../internal/log/default-logger.ts';
+import { standardError } from '../../internal/log/log-output.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { newMux } from '../../transport/stream/mux.ts';
@@ -211,4 +212,20 @@ it.each([
   await replica.close();
   const warnings = logger.lines.filter(({ level }) => level === 'warn');
   expect(warnings.filter(({ message }) => message.includes('without TLS'))).toHaveLength(count);
+});
+
+it('skips the page checks of its data directory on request, with a warning', async () => {
+  const data = await temporaryDirectory(onTestFinished);
+  const write = vi.spyOn(standardError(), 'write').mockReturnValue(undefined);
+  onTestFinished(() => write.mockRestore());
+  const options = { cluster: 'test', id: 'a', peers: { a: await freeAddress() }, data };
+  const machine = replicatedMap();
+  const replica = await startReplica({
+    ...options,
+    machine,
+    logger: silentLogger,
+    skipPageChecks: true,
+  });
+  await replica.close();
+  expect(write).toHaveBeenCalledWith(expect.stringContaining('skipping the page checks'));
 });

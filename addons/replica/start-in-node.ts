@@ -28,8 +28,8 @@ const node: Platform = {
   isVoter: true,
   config: () => ({}),
   newWorkerName: () => `${hostname()}-${pid}-${randomName(systemRandom)}`,
-  async openStore({ id = '', data }) {
-    if (data !== undefined) return openDirectory(data);
+  async openStore({ id = '', data, skipPageChecks }) {
+    if (data !== undefined) return openDirectory(data, null, skipPageChecks);
     if (isDisklessWorker({ id }))
       return Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
     throw invalidConfig('set either data (a directory) or store');

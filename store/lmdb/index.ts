@@ -28,6 +28,14 @@ export interface LMDBStoreOptions {
    * or next to it; convert them with `quorate import`.
    */
   readonly path: string;
+  /**
+   * Opens the store without checking the structure of its LMDB pages, as a last resort for a server
+   * whose data exists nowhere else. **Copy the directory first**, because a corrupt page can crash
+   * the process or destroy more data. Database names, meta pages, the watermark and checksums are
+   * still checked, and a warning is written to standard error. Use it for one start; see
+   * `docs/operations/disaster-recovery.md`. Default: false. No Go equivalent.
+   */
+  readonly skipPageChecks?: boolean;
 }
 
 /**
@@ -50,8 +58,12 @@ export async function newLMDBStore(pathOrOptions: string | LMDBStoreOptions): Pr
   const options: LMDBStoreOptions =
     typeof pathOrOptions === 'string' ? { path: pathOrOptions } : pathOrOptions;
   checkObject('options', 'a path, or an object with path', options);
-  assertOptions('options', options, ['path']);
-  const environment = await LMDBEnvironment.open(options.path, 'newLMDBStore');
+  assertOptions('options', options, ['path', 'skipPageChecks']);
+  const environment = await LMDBEnvironment.open(
+    options.path,
+    'newLMDBStore',
+    options.skipPageChecks,
+  );
   try {
     return new LMDBStore(environment);
   } catch (thrown) {

@@ -110,17 +110,8 @@ it('explains the likely cause and the remedy for a torn copy', async () => {
   await writeFile(path, tornCopy());
   await expect(check(path)).rejects.toMatchObject({
     code: 'ERR_STORE_CORRUPT',
-    message: expect.stringMatching(/copied while a node was writing to it: .*; .*quorate verify/),
+    message: expect.stringMatching(
+      /copied while a node was writing to it: .*; .*quorate (verify|reset)/,
+    ),
   });
-});
-
-it('detects pages that are newer than the meta page', async () => {
-  const older = versions[3];
-  const newer = versions[4];
-  if (older === undefined || newer === undefined) throw new Error('missing data file version');
-  const path = join(directory, 'newer.mdb');
-  const copy = Buffer.from(newer);
-  older.copy(copy, 0, 0, 2 * pageBytes);
-  await writeFile(path, copy);
-  await expect(check(path)).rejects.toThrow(/page \d+ is newer than the meta page/);
 });

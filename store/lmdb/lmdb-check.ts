@@ -1,14 +1,22 @@
+/**
+ * Checks a data file before LMDB opens it, because LMDB trusts the file and would crash the
+ * process. Every condition here must hold after each transaction that LMDB commits, or a healthy
+ * store would not open. `healthy-stores.slow.test.ts` tests that.
+ */
 import { PageSet } from '../../internal/files/page-set.ts';
 import { LockedByOtherProcessError, RaftError } from '../../internal/raft-error.ts';
+import { QUORATE } from '../../internal/text.ts';
 import { CORRUPTION_ADVICE } from '../../raft/errors.ts';
 import {
   decodeName,
   HEADER_BYTES,
   NODE_TREE,
+  nodesFillPage,
   type PageNode,
   pageError,
   parsePageHeader,
   type Tree,
+  uint64At,
 } from './lmdb-pages.ts';
 import { databaseOf, type Page, type PageReader } from './page-reader.ts';
 
@@ -25,48 +33,40 @@ const FIRST_PAGE = 2;
 /** The keys in a store's main tree that no checksum covers. */
 const ROOT_KEYS = ['format', 'logs', 'stable'];
 
+const PAGE_ADVICE =
+  `if a majority of the voters is healthy, run "${QUORATE} reset" on this server's data ` +
+  'directory. Otherwise, copy the directory, and then start once with skipPageChecks ' +
+  '(see docs/operations/disaster-recovery.md#start-without-page-checks)';
+
+/** Compares two keys of the free tree, which are transaction IDs. Returns NaN for any other key. */
+function compareTransactions(one: Uint8Array, other: Uint8Array): number {
+  if (one.length !== NUMBER_BYTES || other.length !== NUMBER_BYTES) return Number.NaN;
+  return uint64At(one, 0) - uint64At(other, 0);
+}
+
 function rethrow(error: unknown): never {
   throw error;
 }
 
 /** Checks consistency across a data file's pages. `PageReader` validates individual pages. */
-class PageChecker {
+class TreeChecker {
   readonly #file: PageReader;
   readonly #used: PageSet;
 
   constructor(file: PageReader) {
     this.#file = file;
-    file.checkBounds(file.meta.lastPage - MAX_UNWRITTEN_PAGES, 1);
     this.#used = new PageSet(file.meta.lastPage + 1, pageError);
   }
 
   async run(): Promise<void> {
-    const { free, main, older } = this.#file.meta;
-    await this.#checkTree(free, (entry, page) =>
-      this.#checkFreeList(this.#file.readValue(entry, page)),
-    );
+    const { free, main } = this.#file.meta;
+    await this.#checkTree(free, (entry, page) => this.#checkFreeList(entry, page));
     const named: Tree[] = [];
-    const names: string[] = [];
     await this.#checkTree(main, (entry, page) => {
-      const name = decodeName(entry.key);
       const tree = databaseOf(entry, page);
-      if (tree !== null || ROOT_KEYS.includes(name)) names.push(name);
       if (tree !== null) named.push(tree);
     });
     for (const tree of named) await this.#checkTree(tree, () => {});
-    // If a database name is corrupt, LMDB would silently create an empty database instead.
-    const isOurs = names.includes('format') && names.length === ROOT_KEYS.length;
-    if (isOurs && `${names}` !== `${ROOT_KEYS}`)
-      throw pageError(`expected root keys ${ROOT_KEYS}, got ${names}`);
-    // A corrupt transaction ID would make LMDB roll back the last write.
-    if (this.#lastTransactionOf(older.main) <= this.#lastTransactionOf(main)) return;
-    throw pageError('the older meta page points to newer data');
-  }
-
-  /** The transaction that last changed a tree. LMDB keeps the trees of both meta pages intact. */
-  #lastTransactionOf({ root }: Tree): number {
-    if (root === null || root + 1 > this.#file.sizeBytes / this.#file.meta.pageBytes) return 0;
-    return parsePageHeader(this.#file.read(root, HEADER_BYTES)).transaction;
   }
 
   /** Marks the pages of a tree as used, and visits its entries. */
@@ -75,20 +75,24 @@ class PageChecker {
     const isFree = tree === this.#file.meta.free;
     if (tree.flags !== (isFree ? INTEGER_KEYS : 0))
       throw pageError(`a tree has invalid flags ${tree.flags}`);
-    // Keys are never empty, so an empty key sorts before all of them.
-    let last: Uint8Array = new Uint8Array(0);
+    const compare = isFree ? compareTransactions : Buffer.compare;
+    // No key is empty, and no transaction has the ID 0.
+    let last: Uint8Array = new Uint8Array(isFree ? NUMBER_BYTES : 0);
     for await (const page of this.#file.pages(tree, rethrow)) {
+      const corrupt = (detail: string) => pageError(`page ${page.number} is corrupt: ${detail}`);
+      const { bytes, nodes, entries, lowerBound } = page;
+      if (!nodesFillPage(bytes, nodes)) throw corrupt('its entries overlap or leave a gap');
       found.pages += this.#markUsed(page.number, 1);
-      found.entries += page.entries.length;
-      for (const entry of page.entries) {
-        if (!isFree && Buffer.compare(last, entry.key) >= 0) {
-          throw pageError(`page ${page.number} is corrupt: keys are out of order`);
-        }
-        if (entry.flags > NODE_TREE) {
-          throw pageError(
-            `page ${page.number} is corrupt: an entry has invalid flags ${entry.flags}`,
-          );
-        }
+      found.entries += entries.length;
+      const firstKey = entries[0]?.key;
+      if (firstKey !== undefined && lowerBound !== null) {
+        const separates = compare(last, lowerBound) < 0 && compare(lowerBound, firstKey) <= 0;
+        if (!separates) throw corrupt('its keys do not match the key in its branch page');
+      }
+      for (const entry of entries) {
+        const isAscending = compare(last, entry.key) < 0;
+        if (!isAscending) throw corrupt('keys are out of order');
+        if (entry.flags > NODE_TREE) throw corrupt(`an entry has invalid flags ${entry.flags}`);
         last = entry.key;
         const overflow = this.#file.overflowRange(entry, page);
         if (overflow !== null) found.pages += this.#markUsed(overflow.first, overflow.count);
@@ -106,7 +110,11 @@ class PageChecker {
    * Marks the pages of a free list as used. The list starts with its length; each item is either a
    * page number or a negated run length followed by the run's first page.
    */
-  #checkFreeList(list: Uint8Array): void {
+  #checkFreeList(entry: PageNode, page: Page): void {
+    if (uint64At(entry.key, 0) > this.#file.meta.transaction) {
+      throw pageError('a free list is newer than the meta page');
+    }
+    const list = this.#file.readValue(entry, page);
     const count = Math.floor(list.length / NUMBER_BYTES);
     const numbers = new BigInt64Array(list.slice().buffer, 0, count);
     const length = Number(numbers[0] ?? 0);
@@ -129,21 +137,69 @@ class PageChecker {
   }
 }
 
-/**
- * Throws `ERR_STORE_CORRUPT` if a data file's trees are inconsistent, for example because it was
- * copied while in use. LMDB trusts the trees and would crash the process. Records are not read,
- * since they have their own checksums. Throws `ERR_STORE_LOCKED` if another process writes to the
- * file during the check.
- */
-export async function checkPages(file: PageReader): Promise<void> {
+/** Throws if the meta pages would make LMDB crash or roll back the last write. */
+function checkMetaPages(file: PageReader): void {
+  const { main, older, lastPage, pageBytes } = file.meta;
+  file.checkBounds(lastPage - MAX_UNWRITTEN_PAGES, 1);
+  // LMDB keeps the trees of both meta pages intact.
+  const lastTransactionOf = ({ root }: Tree): number => {
+    if (root === null || root + 1 > file.sizeBytes / pageBytes) return 0;
+    return parsePageHeader(file.read(root, HEADER_BYTES)).transaction;
+  };
+  if (lastTransactionOf(older.main) <= lastTransactionOf(main)) return;
+  throw pageError('the older meta page points to newer data');
+}
+
+/** Throws if a database name is corrupt. LMDB would silently create an empty database instead. */
+async function checkDatabaseNames(file: PageReader): Promise<void> {
+  const { main } = file.meta;
+  const names: string[] = [];
+  let keys = 0;
+  for await (const page of file.pages(main, rethrow)) {
+    keys += page.entries.length;
+    for (const entry of page.entries) {
+      const name = decodeName(entry.key);
+      if (databaseOf(entry, page) !== null || ROOT_KEYS.includes(name)) names.push(name);
+    }
+  }
+  if (keys !== main.entries) throw pageError(`expected ${main.entries} root keys, got ${keys}`);
+  const isOurs = names.includes('format') && names.length === ROOT_KEYS.length;
+  if (isOurs && `${names}` !== `${ROOT_KEYS}`)
+    throw pageError(`expected root keys ${ROOT_KEYS}, got ${names}`);
+}
+
+/** Runs a check, and adds the file, the likely cause and `advice` to its error. */
+async function explainFailure(
+  file: PageReader,
+  advice: string,
+  check: () => Promise<void>,
+): Promise<void> {
   try {
-    await new PageChecker(file).run();
+    await check();
   } catch (cause) {
     if (await file.hasChanged()) {
       throw new LockedByOtherProcessError('it is open in another process that is writing to it');
     }
     if (!(cause instanceof RaftError)) throw cause;
     const text = `${file.path} is corrupt, or was copied while a node was writing to it`;
-    throw new RaftError(cause.code, `${text}: ${cause.message}; ${CORRUPTION_ADVICE}`, { cause });
+    throw new RaftError(cause.code, `${text}: ${cause.message}; ${advice}`, { cause });
   }
+}
+
+/** Runs the part of {@link checkPages} that cannot be skipped: meta pages and database names. */
+export function checkMetadata(file: PageReader): Promise<void> {
+  return explainFailure(file, CORRUPTION_ADVICE, async () => {
+    checkMetaPages(file);
+    await checkDatabaseNames(file);
+  });
+}
+
+/**
+ * Throws `ERR_STORE_CORRUPT` if a data file's trees are inconsistent, for example because it was
+ * copied while in use. Records are not read, since they have their own checksums. Throws
+ * `ERR_STORE_LOCKED` if another process writes to the file during the check.
+ */
+export async function checkPages(file: PageReader): Promise<void> {
+  await checkMetadata(file);
+  await explainFailure(file, PAGE_ADVICE, () => new TreeChecker(file).run());
 }

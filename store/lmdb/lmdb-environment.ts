@@ -8,8 +8,10 @@ import { FILE_MODE } from '../../internal/files/modes.ts';
 import { nodeFileSystem, syncDirectory } from '../../internal/files/node-file-system.ts';
 import { checkPlatform } from '../../internal/files/platform.ts';
 import { WatchedFile } from '../../internal/files/watched-file.ts';
+import { newDefaultLogger } from '../../internal/log/default-logger.ts';
 import { LockedByOtherProcessError, RaftError } from '../../internal/raft-error.ts';
 import { runDiskOperation } from '../../internal/thread-pool.ts';
+import { assertBoolean } from '../../internal/validators.ts';
 import {
   checkDirectory,
   checkStoreVersion,
@@ -36,6 +38,9 @@ import { FILE_ENCODERS, type LMDBFile } from './lmdb-file.ts';
 
 /** Initial memory map size. This is not a limit: LMDB grows the map as needed. */
 const RESERVED_MAP_BYTES = 2 ** 30;
+
+const SKIPPED_CHECKS_WARNING =
+  'skipping the page checks of the store: take a backup, and then remove skipPageChecks';
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const;
 /**
@@ -182,17 +187,25 @@ export class LMDBEnvironment implements KeyDatabase {
   }
 
   /** Opens or creates the environment in the directory `path`; see `newLMDBStore` for errors. */
-  static async open(path: string, opener: Opener): Promise<LMDBEnvironment> {
+  static async open(
+    path: string,
+    opener: Opener,
+    skipPageChecks = false,
+  ): Promise<LMDBEnvironment> {
     if (typeof path !== 'string' || path === '')
       throw invalidArgument(`path must name a directory, got ${String(path)}`);
+    assertBoolean('skipPageChecks', skipPageChecks);
     checkPlatform();
+    // Warn now, because LMDB may crash the process before a node can pass its logger.
+    if (skipPageChecks) newDefaultLogger('raft-store').warn({ path }, SKIPPED_CHECKS_WARNING);
     let lock: DirectoryLock | null = null;
     try {
       await assertNoGoStoreFiles(path);
       await checkStoreVersion(path);
       await nodeFileSystem.makeDirectory(path);
       lock = await DirectoryLock.acquire(await realpath(path));
-      return await LMDBEnvironment.#open(lock, opener, await checkDirectory(lock.path));
+      const watermark = await checkDirectory(lock.path, skipPageChecks);
+      return await LMDBEnvironment.#open(lock, opener, watermark);
     } catch (thrown) {
       await lock?.release();
       const error = openError(thrown, path);

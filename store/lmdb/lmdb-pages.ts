@@ -43,6 +43,8 @@ const TREE = {
 };
 /** Field offsets in a node header. */
 const NODE = { flags: 4, keyBytes: 6 };
+/** The layout of the reference that a leaf node holds in place of a value in overflow pages. */
+const OVERFLOW = { first: 0, count: 16, bytes: 24 };
 
 const isLittleEndian = endianness() === 'LE';
 
@@ -99,8 +101,14 @@ export interface PageNode {
   readonly sizeBytes: number;
   /** The child page number, in a branch page. */
   readonly child: number;
-  /** The offset of the value, or of its overflow page number. */
+  /** The offset of the value, or of the reference to its overflow pages. */
   readonly dataAt: number;
+}
+
+/** Consecutive pages. */
+export interface PageRange {
+  readonly first: number;
+  readonly count: number;
 }
 
 export function pageError(text: string): RaftError {
@@ -190,8 +198,7 @@ export function parseNodes(page: Uint8Array, number: number): PageNode[] {
     const flags = view.getUint16(start + NODE.flags, isLittleEndian);
     const keyAt = start + NODE_HEADER_BYTES;
     const dataAt = keyAt + view.getUint16(start + NODE.keyBytes, isLittleEndian);
-    // A node that points to other pages contains at least eight bytes.
-    const minEnd = dataAt + ((flags & NODE_BIG) !== 0 ? 8 : 0);
+    const minEnd = dataAt + ((flags & NODE_BIG) !== 0 ? OVERFLOW.bytes : 0);
     if (minEnd > page.length) {
       throw pageError(`page ${number} is corrupt: entry ${at} of ${count} overruns the page`);
     }
@@ -204,4 +211,32 @@ export function parseNodes(page: Uint8Array, number: number): PageNode[] {
   // offset. It must therefore be the start of the lowest entry.
   if (lowest === HEADER_BYTES + view.getUint16(PAGE.freeEnd, isLittleEndian)) return nodes;
   throw pageError(`page ${number} is corrupt: its free space boundary does not match its entries`);
+}
+
+/**
+ * Returns the overflow pages of a leaf node. There can be more than its value needs, because LMDB
+ * keeps the pages of a value that shrinks within a transaction.
+ */
+export function parseOverflowRange(page: Uint8Array, { dataAt }: PageNode): PageRange {
+  return {
+    first: uint64At(page, dataAt + OVERFLOW.first),
+    count: uint64At(page, dataAt + OVERFLOW.count),
+  };
+}
+
+/**
+ * Returns true if the nodes lie back to back up to the end of the page, as LMDB always keeps them.
+ * To delete a node, it moves the others by that node's size, so a wrong size would destroy them.
+ */
+export function nodesFillPage(page: Uint8Array, nodes: readonly PageNode[]): boolean {
+  const isLeaf = parsePageHeader(page).kind === PAGE_LEAF;
+  let next = page.length;
+  for (const { key, flags, sizeBytes, dataAt } of nodes.toSorted((a, b) => b.dataAt - a.dataAt)) {
+    const valueBytes = (flags & NODE_BIG) !== 0 ? OVERFLOW.bytes : sizeBytes;
+    const end = dataAt + (isLeaf ? valueBytes : 0);
+    // Nodes start at even offsets.
+    if (end + (end % 2) !== next) return false;
+    next = dataAt - key.length - NODE_HEADER_BYTES;
+  }
+  return true;
 }

@@ -14,14 +14,15 @@ import {
   PAGE_OVERFLOW,
   type PageHeader,
   type PageNode,
+  type PageRange,
   pageError,
   parseNodes,
+  parseOverflowRange,
   parsePageHeader,
   parseTree,
   readMeta,
   TREE_BYTES,
   type Tree,
-  uint64At,
 } from './lmdb-pages.ts';
 
 /** The number of pages to read before yielding to the event loop. They take about 1 ms. */
@@ -34,9 +35,15 @@ export type CorruptionHandler = (error: unknown) => void;
 export interface Page {
   readonly number: number;
   readonly bytes: Uint8Array;
-  /** Empty for a branch page. */
+  readonly nodes: readonly PageNode[];
+  /** The nodes of a leaf page. Empty for a branch page. */
   readonly entries: readonly PageNode[];
+  /** The lowest key for which a search reaches this page; `null` for the first page of a level. */
+  readonly lowerBound: Uint8Array | null;
 }
+
+/** A page that a walk has yet to read. */
+type Visit = Pick<Page, 'number' | 'lowerBound'> & { readonly depth: number };
 
 /** Returns the named database that a root database entry refers to, or `null` for other entries. */
 export function databaseOf({ flags, sizeBytes, dataAt }: PageNode, page: Page): Tree | null {
@@ -103,13 +110,14 @@ export class PageReader {
   /** Yields each page of a tree at most once, with leaves in key order. */
   async *pages(tree: Tree, onCorruption: CorruptionHandler): AsyncGenerator<Page, void> {
     const visited = this.#newPageSet();
-    const visits = tree.root === null ? [] : [{ number: tree.root, depth: 1 }];
+    const visits: Visit[] = [];
+    if (tree.root !== null) visits.push({ number: tree.root, depth: 1, lowerBound: null });
     for (let next = visits.pop(); next !== undefined; next = visits.pop()) {
       if (this.#reads >= READS_PER_TURN) {
         this.#reads = 0;
         await turn();
       }
-      const { number, depth } = next;
+      const { number, depth, lowerBound } = next;
       try {
         const isLeaf = depth === tree.depth;
         const bytes = this.read(number, this.meta.pageBytes);
@@ -117,11 +125,14 @@ export class PageReader {
         visited.add(number, 1);
         const nodes = parseNodes(bytes, number);
         if (!isLeaf && nodes.length === 0) throw pageError(`branch page ${number} has no children`);
-        const children = isLeaf
-          ? []
-          : nodes.map(({ child }) => ({ number: child, depth: depth + 1 }));
+        const children = (isLeaf ? [] : nodes).map(({ child, key }, at) => ({
+          number: child,
+          depth: depth + 1,
+          // LMDB ignores the key of the first child.
+          lowerBound: at === 0 ? lowerBound : key,
+        }));
         visits.push(...children.reverse());
-        yield { number, bytes, entries: isLeaf ? nodes : [] };
+        yield { number, bytes, nodes, entries: isLeaf ? nodes : [], lowerBound };
       } catch (error) {
         onCorruption(error);
       }
@@ -129,13 +140,16 @@ export class PageReader {
   }
 
   /** Returns a value's overflow pages, or `null` if the value is stored inline. */
-  overflowRange({ flags, sizeBytes, dataAt }: PageNode, page: Page) {
+  overflowRange(entry: PageNode, page: Page): PageRange | null {
+    const { flags, sizeBytes, dataAt } = entry;
     if ((flags & NODE_BIG) === 0) {
       if (dataAt + sizeBytes <= page.bytes.length) return null;
       throw pageError(`page ${page.number} is corrupt: a value is truncated`);
     }
-    const first = uint64At(page.bytes, dataAt);
-    const count = Math.ceil((HEADER_BYTES + sizeBytes) / this.meta.pageBytes);
+    const { first, count } = parseOverflowRange(page.bytes, entry);
+    if (HEADER_BYTES + sizeBytes > count * this.meta.pageBytes) {
+      throw pageError(`page ${page.number} is corrupt: a value is larger than its overflow pages`);
+    }
     this.checkBounds(first, count);
     // LMDB trusts this count when freeing the value, so a wrong one would free pages still in use.
     const { overflowPages } = this.#checkHeader(

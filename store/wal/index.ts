@@ -33,6 +33,14 @@ export interface WALStoreOptions {
    */
   readonly path: string;
   /**
+   * Opens the store without checking the structure of its LMDB pages, as a last resort for a server
+   * whose data exists nowhere else. **Copy the directory first**, because a corrupt page can crash
+   * the process or destroy more data. Database names, meta pages, the watermark and checksums are
+   * still checked, and a warning is written to standard error. Use it for one start; see
+   * `docs/operations/disaster-recovery.md`. Default: false. No Go equivalent.
+   */
+  readonly skipPageChecks?: boolean;
+  /**
    * The size in bytes at which the log rolls over to a new segment file, 1 MiB or more. Disk space
    * is reclaimed one segment at a time. Default: 64 MiB. raft-wal: `WithSegmentSize`.
    */
@@ -62,10 +70,10 @@ export async function newWALStore(pathOrOptions: string | WALStoreOptions): Prom
   const options: WALStoreOptions =
     typeof pathOrOptions === 'string' ? { path: pathOrOptions } : pathOrOptions;
   checkObject('options', 'a path, or an object with path', options);
-  assertOptions('options', options, ['path', 'segmentBytes']);
+  assertOptions('options', options, ['path', 'segmentBytes', 'skipPageChecks']);
   const { path, segmentBytes = DEFAULT_SEGMENT_BYTES } = options;
   integerInRange(MIN_SEGMENT_BYTES)('segmentBytes', segmentBytes);
-  const environment = await LMDBEnvironment.open(path, 'newWALStore');
+  const environment = await LMDBEnvironment.open(path, 'newWALStore', options.skipPageChecks);
   try {
     const { owner } = environment;
     const parts = { files: nodeFileSystem, database: environment, owner, segmentBytes };

@@ -183,6 +183,7 @@ const readFields = fieldsOf<AnyOptions>(
     join: listOf(readName),
     bootstrap: assertBoolean,
     data: assertNonEmptyString,
+    skipPageChecks: assertBoolean,
     store: readStore,
     machine: readMachine,
     on: readListeners,
@@ -242,6 +243,11 @@ export function readReplicaOptions(given: unknown): AnyOptions {
   }
   if ((options.peers ?? options.join ?? options.discover) === undefined) {
     throw invalidConfig('one of peers, join or discover is required');
+  }
+  if (options.skipPageChecks === true && options.data === undefined) {
+    throw invalidConfig(
+      'skipPageChecks requires data; with store, pass it when you open the store',
+    );
   }
   const count = Object.keys(options.machines ?? {}).length;
   if (count > MAX_MACHINES)
