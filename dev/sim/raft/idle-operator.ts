@@ -25,6 +25,8 @@ export interface IdleTiming {
   sleep(ms: number): Promise<unknown>;
   /** Runs until `isDone`. Returns false if the cluster stops making progress first. */
   waitFor(isDone: () => boolean): Promise<boolean>;
+  /** Returns a counter that increases while servers work through earlier writes. */
+  progress(): number;
 }
 
 /** Something that an operator asks the leader to do. */
@@ -105,13 +107,16 @@ export class IdleOperator {
   async #perform({ what, maxCalls, retryMs, call, isDone }: Operation): Promise<void> {
     const { checker, write } = this.#cluster.world;
     let error: Error | null = null;
-    for (let calls = 0; calls < maxCalls && checker.violation === null; calls += 1) {
+    for (let calls = 0; calls < maxCalls && checker.violation === null; ) {
+      const before = this.#timing.progress();
       write?.('--', `the operator tries to ${what}`);
       error = await this.#callLeader(call);
       // A transfer resolves before its target has won the election.
       await this.#leader();
       if (isDone(error)) return;
       await this.#timing.sleep(retryMs);
+      // A call may time out for as long as a slow follower is catching up.
+      if (this.#timing.progress() === before) calls += 1;
     }
     const reason = error?.message ?? 'another server was elected';
     checker.violated('liveness', `an idle cluster could not ${what}: ${reason}`);

@@ -239,6 +239,7 @@ class Simulation {
       electionTimeoutMs: this.#longestElectionTimeoutMs(),
       sleep: (ms) => this.#until(() => false, ms),
       waitFor: (isDone) => this.#waitWithProgress(isDone, this.#progressLimitMs()),
+      progress: () => this.#cluster.progress(this.#backlogEnd),
     });
     const checks = [() => operator.check(), () => this.#checkConvergence()];
     if (this.#cluster.world.randomFor('liveness').next() < 0.5) checks.reverse();

@@ -262,6 +262,9 @@ export class Workload implements ReplicaWorkload {
   }
 }
 
+/** Restores must succeed eventually, because the run winds down only once all replicas are ready. */
+const MAX_RESTORE_FAILURES = 15;
+
 function drawJournalFaults(
   run: RunState,
   incarnation: Incarnation,
@@ -269,6 +272,7 @@ function drawJournalFaults(
 ): JournalFaults {
   const slowShare = run.oneOf([0, 0.3, 0.8]);
   const failShare = run.oneOf([0, 0, 0.7]);
+  let failures = 0;
   return {
     delay() {
       if (run.isBusy) return process.sleep(BUSY_MS);
@@ -278,6 +282,8 @@ function drawJournalFaults(
     },
     afterItem() {
       if (run.isWindingDown || !run.chance(incarnation.readyAt < NEVER ? failShare : 0.05)) return;
+      failures += 1;
+      if (failures > MAX_RESTORE_FAILURES) return;
       incarnation.hasFailedRestore = true;
       run.world.write(incarnation.id, 'the restore of the journal throws');
       throw errorWith('ERR_RESTORE');
