@@ -3,7 +3,7 @@ import { hasCode } from '../../raft/errors.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import { collectRange } from '../arguments.ts';
 import { FORMAT_KEY, STORE_FORMATS } from '../data-files.ts';
-import { corrupt, decodeUint64, encodeUint64, setInt64 } from '../entry-codec.ts';
+import { corrupt, decodeUint64, encodeUint64, type KeyedRecord, setInt64 } from '../entry-codec.ts';
 import {
   type IndexRange,
   includes,
@@ -91,40 +91,58 @@ export class BlockLog {
   }
 
   /** Deletes a range, which may be empty, and stores a batch, in one transaction. */
-  async replace(deleted: IndexRange, batch: Batch, commitIndex: number): Promise<void> {
-    const before = this.#summary;
-    const { logs, root } = this.#environment;
+  write(deleted: IndexRange, batch: Batch, commitIndex: number): Promise<void> {
     const isAppend = deleted.first > deleted.last && (batch.ranges[0]?.first ?? 0) > this.last;
-    // `commit` also checks ownership, but that is early enough only for an append. Other writes
-    // read blocks first, and may return without committing.
-    if (!isAppend) this.#environment.checkOwner();
-    const replaced = isAppend ? [] : [deleted, ...batch.ranges];
-    const kept = replaced.reduce(subtract, before.ranges);
-    if (kept === before.ranges && batch.blocks.length === 0) return;
+    return isAppend ? this.#append(batch, commitIndex) : this.#replace(deleted, batch, commitIndex);
+  }
 
+  /** Stores a batch that starts after the last entry. Reads nothing and removes nothing. */
+  #append(batch: Batch, commitIndex: number): Promise<void> {
+    const after = this.#summaryAfter(this.#summary.ranges, batch, commitIndex);
+    return this.#commit([], batch.blocks, after);
+  }
+
+  /** Removes the entries that are deleted or that the batch overwrites, and stores the batch. */
+  async #replace(deleted: IndexRange, batch: Batch, commitIndex: number): Promise<void> {
+    // A commit also checks ownership, but this write reads blocks first, and may never commit.
+    this.#environment.checkOwner();
+    const replaced = [deleted, ...batch.ranges];
+    const kept = replaced.reduce(subtract, this.#summary.ranges);
+    if (kept === this.#summary.ranges && batch.blocks.length === 0) return;
+
+    const after = this.#summaryAfter(kept, batch, commitIndex);
+    const cut = this.#blocksToRewrite(kept, after);
+    const rest = cut.flatMap((block) =>
+      intersect(kept, block).flatMap((part) => block.entries(part)),
+    );
+    const blocks = [...encodeBatch(rest).blocks, ...batch.blocks];
+    // Remove every key before the first kept entry, including a corrupt key that is in no range.
+    const firstKept = kept[0]?.first ?? Number.MAX_SAFE_INTEGER;
+    const later = replaced.flatMap((range) =>
+      intersect([range], { first: firstKept, last: Number.MAX_SAFE_INTEGER }),
+    );
+    const removedKeys = [
+      ...[{ first: 0, last: firstKept - 1 }, ...later].flatMap((range) => this.#keysIn(range)),
+      ...cut.map(({ last }) => encodeUint64(last)),
+    ];
+    this.#keptByPendingWrite = kept;
+    await this.#commit(removedKeys, blocks, after);
+  }
+
+  #summaryAfter(kept: readonly IndexRange[], batch: Batch, commitIndex: number): LogSummary {
     const added = { commitIndex, ranges: batch.ranges, tracked: batch.tracked };
-    const after = summaryAfter(before, kept, added);
-    const metadata = encodeSummary(after, this.last === 0 ? null : before);
+    return summaryAfter(this.#summary, kept, added);
+  }
+
+  /** Removes keys, and stores blocks and the new summary, in one transaction. */
+  async #commit(
+    removedKeys: readonly Uint8Array[],
+    blocks: readonly KeyedRecord[],
+    after: LogSummary,
+  ): Promise<void> {
+    const { logs, root } = this.#environment;
+    const metadata = encodeSummary(after, this.last === 0 ? null : this.#summary);
     if (!this.#hasCurrentFormat) metadata.push(FORMAT);
-    let removedKeys: readonly Uint8Array[] = [];
-    let { blocks } = batch;
-    if (!isAppend) {
-      const cut = this.#blocksToRewrite(kept, after);
-      const rest = cut.flatMap((block) =>
-        intersect(kept, block).flatMap((part) => block.entries(part)),
-      );
-      blocks = [...encodeBatch(rest).blocks, ...blocks];
-      // Remove every key before the first kept entry, including a corrupt key that is in no range.
-      const firstKept = kept[0]?.first ?? Number.MAX_SAFE_INTEGER;
-      const later = replaced.flatMap((range) =>
-        intersect([range], { first: firstKept, last: Number.MAX_SAFE_INTEGER }),
-      );
-      removedKeys = [
-        ...[{ first: 0, last: firstKept - 1 }, ...later].flatMap((range) => this.#keysIn(range)),
-        ...cut.map(({ last }) => encodeUint64(last)),
-      ];
-      this.#keptByPendingWrite = kept;
-    }
     await this.#environment.commit(() => {
       for (const key of removedKeys) logs.remove(key);
       for (const { key, record } of blocks) logs.put(key, record);
@@ -132,7 +150,8 @@ export class BlockLog {
     }, blocks);
     this.#summary = after;
     this.#hasCurrentFormat = true;
-    if (!isAppend) this.#cached = null;
+    // In the same step as the summary, so that no read pairs it with a replaced block.
+    if (this.#keptByPendingWrite !== null) this.#cached = null;
     this.#keptByPendingWrite = null;
   }
 

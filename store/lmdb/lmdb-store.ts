@@ -133,6 +133,6 @@ export class LMDBStore
     const batch = encodeBatch(logs, this.#maxBlockBytes);
     this.#staged.invalidateRange(min, max);
     const commitIndex = this.#staged.takeFor(logs);
-    return () => this.#log.replace({ first: min, last: max }, batch, commitIndex);
+    return () => this.#log.write({ first: min, last: max }, batch, commitIndex);
   }
 }
