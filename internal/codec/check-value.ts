@@ -1,6 +1,5 @@
 /** Validates a value before encoding, rejecting anything that msgpackr would not round-trip. */
 
-import { Timestamp } from '../time/timestamp.ts';
 import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,
@@ -21,6 +20,8 @@ const MAX_BYTES = 256 * 1024 * 1024;
 const BATCH_ELEMENTS = 65_536;
 /** With the `u` flag, a valid pair is a single code point, so only lone surrogates match. */
 const LONE_SURROGATE = /\p{Surrogate}/u;
+
+const TIMESTAMP_FIELDS = ['nanoseconds', 'zoneOffsetSeconds'];
 
 /** A placeholder for -0, which msgpackr would encode as 0. */
 export class NegativeZero {}
@@ -103,7 +104,7 @@ function assertNoSymbolKeys(value: object): void {
   }
 }
 
-/** Throws if an array or date has properties other than its `count` elements. */
+/** Throws if an array or date has properties other than its first `count`. */
 function assertNoExtraKeys(value: object, count: number, what: string): void {
   assertNoSymbolKeys(value);
   // `Object.keys` would allocate a string for each index.
@@ -297,11 +298,14 @@ function checkedBigint(value: bigint): bigint {
   throw new UnsupportedValue('a bigint of more than 64 bits');
 }
 
+/** Checks the fields, because `instanceof` fails for a second copy of this package. */
+function isTimestamp(date: object): boolean {
+  return TIMESTAMP_FIELDS.every((field) => Object.hasOwn(date, field));
+}
+
 function checkedDate(date: object): Date {
-  // Decoding would return a plain `Date`, without the nanoseconds.
-  if (date instanceof Timestamp)
-    throw new UnsupportedValue('a Timestamp; convert it with new Date(log.appendedAt)');
-  assertNoExtraKeys(date, 0, 'a Date');
+  // A `Timestamp` is encoded as a plain `Date`, without its nanoseconds and zone offset.
+  assertNoExtraKeys(date, isTimestamp(date) ? TIMESTAMP_FIELDS.length : 0, 'a Date');
   const timeMs = Date.prototype.getTime.call(date);
   if (Number.isNaN(timeMs)) throw new UnsupportedValue('an invalid Date');
   return new Date(timeMs);

@@ -109,7 +109,7 @@ describe('msgpackCodec', () => {
   it.each<[string, unknown]>([
     ['a Set', new Set()],
     ['a Map', new Map()],
-    ['a Timestamp; convert it with new Date(log.appendedAt)', new Timestamp(1, 2)],
+    ['a Date with the property "note"', Object.assign(new Timestamp(1, 2), { note: 1 })],
     ['a Float64Array', new Float64Array(2)],
     ['an ArrayBuffer', new ArrayBuffer(2)],
     ['an Error', new Error('no')],

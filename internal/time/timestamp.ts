@@ -5,7 +5,8 @@ export const SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH = 62_135_596_800;
 
 /**
  * A `Date` that also stores nanoseconds and a zone offset, like Go's `time.Time`. Use it as an
- * ordinary `Date`; the extra precision matters only when it is serialized.
+ * ordinary `Date`. Typed commands and snapshot items encode it as a plain `Date`: `getTime()` stays
+ * the same, but the class, `nanoseconds` and `zoneOffsetSeconds` are lost.
  *
  * The `appendedAt` that a state machine receives is frozen. The setters of a frozen timestamp, such
  * as `setHours`, throw `ERR_FROZEN_TIMESTAMP`, so call them on a copy. Libraries such as date-fns

@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { TestCluster } from '../../dev/fixtures/runtime.ts';
 import { msgpackCodec } from '../../internal/codec/msgpack-codec.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
 import { persistToBytes } from '../../testing/fake/fake-snapshot.ts';
 import { type Codec, typed, typedFSM } from '../../typed.ts';
 import type { FSM } from '../ports/fsm.ts';
+import { newLog } from '../ports/log.ts';
 
 class Money {
   readonly #cents: number;
@@ -137,4 +139,23 @@ describe('a Buffer in an item', () => {
     generic<number>();
     typedFSM(listMachine<Json>([]));
   });
+});
+
+it('accepts log.appendedAt in commands, results and snapshots, and encodes it as a Date', async () => {
+  const times: Date[] = [];
+  const fsm = typedFSM({
+    ...listMachine(times),
+    apply(command: Date, { appendedAt }) {
+      times.push(command, appendedAt);
+      return appendedAt;
+    },
+  });
+  const data = fsm.encode(new Timestamp(1, 2_999_999, 3600));
+  const appendedAt = new Timestamp(5, 6_999_999);
+
+  const result = await fsm.apply(newLog({ index: 1, data, appendedAt }));
+  expect(result).toEqual(new Date(5006));
+  await roundTrip(fsm);
+  expect(times).toStrictEqual([new Date(1002), new Date(5006)]);
+  expect(times[1]).not.toBeInstanceOf(Timestamp);
 });
