@@ -53,6 +53,11 @@ export function copyBytes(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
+/** Returns `bytes`, or a copy if they are only a part of their buffer, which others may be using. */
+export function withOwnBuffer(bytes: Uint8Array): Uint8Array {
+  return bytes.length === bytes.buffer.byteLength ? bytes : copyBytes(bytes);
+}
+
 /** One array holding all chunks in order. */
 export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
   let length = 0;

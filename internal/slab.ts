@@ -33,13 +33,18 @@ let entrySlab = new ArrayBuffer(0);
 let entrySlabUsedBytes = 0;
 let userBlock: UserBlock | null = null;
 
+/** Copies `bytes` from `start` to `end` into a buffer of their own. Keeps the class of `bytes`. */
+export function unpooledCopy(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array {
+  return copyingSlice.call(bytes, start, end);
+}
+
 /**
- * Copies `bytes` from `start` to `end`. Medium-sized copies share a slab: a separate buffer for
+ * Like {@link unpooledCopy}, for internal use. Medium-sized copies share a slab: a separate buffer for
  * each would take four times as long, mostly in garbage collection.
  */
 export function pooledCopy(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array {
   const size = end - start;
-  if (size <= LARGEST_INLINE_BYTES) return copyingSlice.call(bytes, start, end);
+  if (size <= LARGEST_INLINE_BYTES) return unpooledCopy(bytes, start, end);
   const source = size === bytes.length ? bytes : bytes.subarray(start, end);
   if (size > LARGEST_SHARED_BYTES) {
     fillYoungHeap(BUFFERS_PER_COPY * size);

@@ -2,7 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, it } from 'vitest';
+import { logOwnership, valueOwnership } from '../dev/fixtures/ownership.ts';
 import type { LogStore } from '../raft/ports/log.ts';
+import type { StableStore } from '../raft/ports/stable.ts';
 import type { StoreFactory } from '../testing/conformance/conformance.ts';
 import { logStoreConformance } from '../testing/conformance/log-store.ts';
 import { stableStoreConformance } from '../testing/conformance/stable-store.ts';
@@ -71,31 +73,33 @@ const monotonic: StoreFactory<LogStore> = {
   close: () => {},
 };
 
-const logStores = {
-  InmemStore: logStoreConformance(inmem),
-  InmemCommitTrackingStore: logStoreConformance(tracking),
-  LMDBStore: logStoreConformance(lmdb),
-  WALStore: logStoreConformance(wal),
-  'LogCache over InmemStore': logStoreConformance(cached(inmem)),
-  'LogCache over LMDBStore': logStoreConformance(cached(lmdb)),
-  'LogCache over InmemCommitTrackingStore': logStoreConformance(cached(tracking)),
-  'LogCache over a monotonic store': logStoreConformance(cached(monotonic)),
+const logStores: Record<string, StoreFactory<LogStore>> = {
+  InmemStore: inmem,
+  InmemCommitTrackingStore: tracking,
+  LMDBStore: lmdb,
+  WALStore: wal,
+  'LogCache over InmemStore': cached(inmem),
+  'LogCache over LMDBStore': cached(lmdb),
+  'LogCache over InmemCommitTrackingStore': cached(tracking),
+  'LogCache over a monotonic store': cached(monotonic),
 };
 
-const stableStores = {
-  InmemStore: stableStoreConformance(inmem),
-  LMDBStore: stableStoreConformance(lmdb),
-  WALStore: stableStoreConformance(wal),
+const stableStores: Record<string, StoreFactory<StableStore>> = {
+  InmemStore: inmem,
+  LMDBStore: lmdb,
+  WALStore: wal,
 };
 
-for (const [suite, cases] of Object.entries(logStores)) {
+for (const [suite, factory] of Object.entries(logStores)) {
   describe(`${suite} as a log store`, () => {
+    const cases = [...logStoreConformance(factory), logOwnership(factory)];
     for (const { name, run } of cases) it(name, run);
   });
 }
 
-for (const [suite, cases] of Object.entries(stableStores)) {
+for (const [suite, factory] of Object.entries(stableStores)) {
   describe(`${suite} as a stable store`, () => {
+    const cases = [...stableStoreConformance(factory), valueOwnership(factory)];
     for (const { name, run } of cases) it(name, run);
   });
 }

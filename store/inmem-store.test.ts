@@ -26,12 +26,13 @@ function command(index: number, term: number, size: number): Log {
 
 describe('InmemStore', () => {
   // Covers S169, test 40
-  it('stores entries by reference and is not monotonic', () => {
+  it('returns copies and is not monotonic', () => {
     const store = newInmemStore();
     expect(store).toBeInstanceOf(InmemStore);
     const log = entry(4);
     store.storeLog(log);
-    expect(store.getLog(4)).toBe(log);
+    expect(store.getLog(4)).toEqual(log);
+    expect(store.getLog(4)).not.toBe(log);
     expect(isMonotonicStore(store)).toBe(false);
   });
 
@@ -122,7 +123,7 @@ describe('InmemStore', () => {
     const store = newInmemStore();
     const odd = Object.assign(entry(7), { type: 200 });
     store.storeLogs([odd, ...Array.from({ length: 3000 }, (_, i) => entry(i + 8))]);
-    expect(store.getLog(7)).toBe(odd);
+    expect(store.getLog(7)).toEqual(odd);
     expect(store.getLog(8)).toEqual(entry(8));
     expect(store.firstIndex()).toBe(7);
   });

@@ -1,11 +1,15 @@
 import { copyBytes } from '../internal/bytes.ts';
 import { assertBytes, assertIndex, assertPositiveInteger } from '../internal/validators.ts';
 import { ErrKeyNotFound, ErrLogNotFound } from '../raft/errors.ts';
-import type {
-  CommitTrackingLogStore,
-  Log,
-  RangeReadingLogStore,
-  TailReplacingLogStore,
+import {
+  type CommitTrackingLogStore,
+  type Log,
+  logForCaller,
+  logsForCaller,
+  type RangeReadingLogStore,
+  SHARED_READ,
+  type SharedRead,
+  type TailReplacingLogStore,
 } from '../raft/ports/log.ts';
 import type { AtomicStableStore, StableWrite } from '../raft/ports/stable.ts';
 import { checkLogs, checkRange, checkWrites, collectRange } from './arguments.ts';
@@ -21,6 +25,8 @@ function mapKey(key: Uint8Array): string {
  * exits. Methods are synchronous, and entries are stored by reference. Go: `InmemStore`.
  */
 export class InmemStore implements TailReplacingLogStore, RangeReadingLogStore, AtomicStableStore {
+  /** @internal */
+  readonly sharedRead: SharedRead = SHARED_READ;
   readonly #logs = new Map<number, Log>();
   readonly #values = new Map<string, Uint8Array>();
   readonly #numbers = new Map<string, number>();
@@ -37,18 +43,24 @@ export class InmemStore implements TailReplacingLogStore, RangeReadingLogStore, 
     return this.#last;
   }
 
-  /** Returns the entry at `index`, or throws `ErrLogNotFound`. Go: `GetLog`. */
-  getLog(index: number): Log {
+  /** Returns a copy of the entry at `index`, or throws `ErrLogNotFound`. Go: `GetLog`. */
+  getLog(index: number): Log;
+  /** @internal */
+  getLog(index: number, shared?: SharedRead): Log;
+  getLog(index: number, shared?: SharedRead): Log {
     const log = this.#logs.get(index);
     if (log === undefined) throw ErrLogNotFound;
-    return log;
+    return logForCaller(log, shared);
   }
 
   /** Returns entries `first` to `last`; see {@link RangeReadingLogStore.getLogRange}. */
-  getLogRange(first: number, last: number, maxBytes: number): Log[] {
+  getLogRange(first: number, last: number, maxBytes: number): Log[];
+  /** @internal */
+  getLogRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Log[];
+  getLogRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Log[] {
     const logs = collectRange(first, last, maxBytes, (index) => this.#logs.get(index));
     if (logs === undefined) throw ErrLogNotFound;
-    return logs;
+    return logsForCaller(logs, shared);
   }
 
   /** Stores one entry. Throws `ERR_INVALID_ARGUMENT` for a bad index or term. Go: `StoreLog`. */

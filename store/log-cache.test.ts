@@ -12,6 +12,7 @@ import {
   LogType,
   type MaybePromise,
 } from '../raft/ports/log.ts';
+import { CheckedLogs } from '../raft/runtime/log/checked-stores.ts';
 import { newInmemStore } from './inmem-store.ts';
 import { LogCache, newLogCache } from './log-cache.ts';
 
@@ -156,7 +157,7 @@ describe('LogCache', () => {
     await cache.storeLogs(logs);
     store.deleteRange(1, 6);
     expect([3, 4, 5, 6].map((index) => cache.getLog(index))).toEqual(logs.slice(2));
-    expect(cache.getLog(6)).toBe(logs[5]);
+    expect(cache.getLog(6, cache.sharedRead)).toBe(logs[5]);
     expect(() => cache.getLog(2)).toThrow(ErrLogNotFound);
     store.storeLog(entry(2));
     expect(cache.getLog(2)).toMatchObject({ index: 2 });
@@ -209,4 +210,15 @@ describe('LogCache', () => {
     inmem.deleteRange(1, 3);
     expect(cache.getLog(3)).toMatchObject({ index: 3 });
   });
+});
+
+it('does not copy the entries that a node reads, from the cache or from its store', async () => {
+  const logs = entries(1, 6);
+  const cache = newLogCache(4, newInmemStore());
+  await cache.storeLogs(logs);
+  const checked = new CheckedLogs(cache);
+  for (const log of logs) {
+    expect(await checked.getLog(log.index)).toBe(log);
+    expect((await checked.getLogRange?.(log.index, 6, 1e6))?.[0]).toBe(log);
+  }
 });

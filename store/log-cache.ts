@@ -1,10 +1,13 @@
 import { invalidArgument } from '../internal/checks.ts';
+import { isPromiseLike } from '../internal/deferred.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { checkComponents } from '../raft/arguments.ts';
 import { asError } from '../raft/errors.ts';
 import {
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
+  getSharedLog,
+  getSharedLogRange,
   isCommitTracking,
   isConfigurationTracking,
   isMonotonicStore,
@@ -12,9 +15,13 @@ import {
   isTailReplacing,
   type Log,
   type LogStore,
+  logForCaller,
+  logsForCaller,
   type MaybePromise,
   type MonotonicLogStore,
   type RangeReadingLogStore,
+  SHARED_READ,
+  type SharedRead,
   type TailReplacingLogStore,
 } from '../raft/ports/log.ts';
 import { type Meter, supportsMeter, type WithMeter } from '../raft/ports/metrics.ts';
@@ -26,6 +33,11 @@ function wrapStoreError(thrown: unknown): RaftError {
   const code = cause instanceof RaftError ? cause.code : 'ERR_STORE_WRITE';
   const text = `unable to store logs within log store, err: ${JSON.stringify(cause.message)}`;
   return new RaftError(code, text, { cause });
+}
+
+/** Converts a store's result, without delaying a synchronous one. */
+function mapResult<T>(result: MaybePromise<T>, convert: (value: T) => T): MaybePromise<T> {
+  return isPromiseLike(result) ? Promise.resolve(result).then(convert) : convert(result);
 }
 
 /**
@@ -46,6 +58,8 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
   readonly getTrackedIndexes?: ConfigurationTrackingLogStore['getTrackedIndexes'];
   /** @internal The wrapped store's disk report. */
   readonly diskReport: LogStore['diskReport'];
+  /** @internal */
+  readonly sharedRead: SharedRead = SHARED_READ;
   readonly #store: LogStore;
   readonly #slots: (Log | undefined)[];
   /** Counts deletions: a write that started before a deletion must not fill the cache. */
@@ -66,9 +80,12 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
       };
     }
     if (isRangeReading(store)) {
-      this.getLogRange = (first, last, maxBytes) =>
-        collectRange(first, last, maxBytes, (index) => this.#cached(index)) ??
-        store.getLogRange(first, last, maxBytes);
+      this.getLogRange = (first, last, maxBytes, shared?: SharedRead) => {
+        const found =
+          collectRange(first, last, maxBytes, (index) => this.#cached(index)) ??
+          getSharedLogRange(store, first, last, maxBytes);
+        return mapResult(found, (logs) => logsForCaller(logs, shared));
+      };
     }
     if (isCommitTracking(store)) {
       this.stageCommitIndex = (index) => store.stageCommitIndex(index);
@@ -98,11 +115,16 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
   }
 
   /**
-   * Returns the entry at `index`, from the cache if possible. A miss does not populate the cache.
-   * Throws or rejects with `ErrLogNotFound` if the entry does not exist. Go: `LogCache.GetLog`.
+   * Returns a copy of the entry at `index`, from the cache if possible. A miss does not populate
+   * the cache. Throws or rejects with `ErrLogNotFound` if the entry does not exist.
+   * Go: `LogCache.GetLog`.
    */
-  getLog(index: number): MaybePromise<Log> {
-    return this.#cached(index) ?? this.#store.getLog(index);
+  getLog(index: number): MaybePromise<Log>;
+  /** @internal */
+  getLog(index: number, shared?: SharedRead): MaybePromise<Log>;
+  getLog(index: number, shared?: SharedRead): MaybePromise<Log> {
+    const found = this.#cached(index) ?? getSharedLog(this.#store, index);
+    return mapResult(found, (log) => logForCaller(log, shared));
   }
 
   /** Stores one entry; see {@link LogCache.storeLogs}. Go: `LogCache.StoreLog`. */

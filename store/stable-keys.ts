@@ -1,4 +1,4 @@
-import { utf8ToString } from '../internal/bytes.ts';
+import { copyBytes, utf8ToString } from '../internal/bytes.ts';
 import { invalidArgument } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { assertBytes, assertPositiveInteger } from '../internal/validators.ts';
@@ -91,12 +91,12 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
     return this.setMany([{ key, value }]);
   }
 
-  /** Returns the value of `key`. Throws `ErrKeyNotFound` if it is unset. */
+  /** Returns a copy of the value of `key`. Throws `ErrKeyNotFound` if it is unset. */
   get(key: Uint8Array): Uint8Array {
     this.assertOpen();
     const value = readValue(this.#database, key);
     if (value === undefined) throw ErrKeyNotFound;
-    return value;
+    return copyBytes(value);
   }
 
   /** Stores an integer from 0 to 2^53-1 under `key`. `get` returns it as eight big-endian bytes. */

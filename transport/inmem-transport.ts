@@ -1,4 +1,4 @@
-import { copyBytes, utf8, utf8ToString } from '../internal/bytes.ts';
+import { utf8, utf8ToString } from '../internal/bytes.ts';
 import { checkSyncFunction, checkSyncMethods } from '../internal/callbacks.ts';
 import type { Channel } from '../internal/channel.ts';
 import { assertOptions, checkFunction, checkMethods } from '../internal/checks.ts';
@@ -10,7 +10,7 @@ import { checkTimeout } from '../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import { ErrPipelineShutdown, ErrTransportShutdown } from '../raft/errors.ts';
 import {
-  AppendEntriesRequest,
+  type AppendEntriesRequest,
   AppendEntriesResponse,
   type InstallSnapshotRequest,
   InstallSnapshotResponse,
@@ -32,6 +32,7 @@ import {
   type Transport,
   type WithDisconnectHandler,
 } from '../raft/ports/transport.ts';
+import { cloneMessage } from './clone-message.ts';
 import { Inbox } from './inbox.ts';
 import { limitBytes } from './limit-bytes.ts';
 import { type AppendDone, BoundedPipeline } from './network/pipeline.ts';
@@ -55,17 +56,6 @@ export interface InmemTransportOptions {
 
 interface Call {
   fail(error: Error): void;
-}
-
-/** Copies entry payloads, so that a store or FSM that mutates them cannot affect other nodes. */
-function copyEntries(request: RPCRequest): RPCRequest {
-  if (!(request instanceof AppendEntriesRequest) || request.entries === null) return request;
-  const entries = request.entries.map((entry) => ({
-    ...entry,
-    data: entry.data === null ? null : copyBytes(entry.data),
-    extensions: entry.extensions === null ? null : copyBytes(entry.extensions),
-  }));
-  return new AppendEntriesRequest({ ...request, entries });
 }
 
 /**
@@ -299,7 +289,9 @@ export class InmemTransport implements LoopbackTransport, WithDisconnectHandler 
       if (!this.#calls.delete(call)) return;
       timer?.cancel();
       withdraw();
-      exchange.done(result);
+      exchange.done(
+        result.response ? { ...result, response: cloneMessage(result.response) } : result,
+      );
     };
     const call: Call = { fail: (error) => finish({ response: null, error }) };
     const expireWith = (text: string): void => {
@@ -311,7 +303,7 @@ export class InmemTransport implements LoopbackTransport, WithDisconnectHandler 
     };
     this.#calls.add(call);
     expireWith(exchange.sendTimeoutText);
-    withdraw = peer.#inbox.deliver(new RPC(copyEntries(args), reader, finish), () => {
+    withdraw = peer.#inbox.deliver(new RPC(cloneMessage(args), reader, finish), () => {
       expireWith('command timed out');
       exchange.sent();
     });

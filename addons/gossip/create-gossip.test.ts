@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { needs } from '../../dev/fixtures/needs.ts';
+import { transfer } from '../../dev/fixtures/ownership.ts';
 import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { starvingCalls } from '../../dev/fixtures/retry-loop.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
@@ -139,6 +140,12 @@ describe('createGossip', () => {
     expect(names).toEqual(['deploy']);
     await b.close();
     expect(await events.next()).toEqual({ done: true, value: undefined });
+  });
+
+  it('returns keys that the caller can transfer', async () => {
+    const { keys } = await start({ name: 'a', secretKeys: [new Uint8Array(32).fill(1)] });
+    for (const key of keys?.keys ?? []) transfer(key);
+    expect(keys?.keys).toEqual([new Uint8Array(32).fill(1)]);
   });
 
   it('starts with a higher incarnation than earlier processes with the same name', async () => {

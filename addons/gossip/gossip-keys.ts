@@ -1,5 +1,5 @@
 import { bytesToBase64 } from '../../internal/base64.ts';
-import { bytesEqual } from '../../internal/bytes.ts';
+import { bytesEqual, copyBytes } from '../../internal/bytes.ts';
 import { throwInvalidSecret } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { GossipEffect } from './core/effect.ts';
@@ -28,9 +28,9 @@ export class GossipKeys {
     this.set(keys);
   }
 
-  /** The installed keys. The first is the primary key, used for encryption. */
+  /** Copies of the installed keys. The first is the primary key, used for encryption. */
   get keys(): readonly Uint8Array[] {
-    return this.#keys;
+    return this.#keys.map(copyBytes);
   }
 
   /**

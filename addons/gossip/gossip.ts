@@ -1,3 +1,4 @@
+import { copyBytes } from '../../internal/bytes.ts';
 import { assertOptions, checkFunction, throwInvalid } from '../../internal/checks.ts';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
@@ -326,7 +327,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
         return this.#events.emit({
           type: 'user_event',
           name: effect.name,
-          payload: effect.payload,
+          payload: copyBytes(effect.payload),
         });
       case 'keyQuery': {
         const result = performKeyAction(this.keys, effect, this.#logger);

@@ -1,4 +1,4 @@
-import { pooledCopy } from '../slab.ts';
+import { unpooledCopy } from '../slab.ts';
 import { type Timestamp, ZERO_TIME } from '../time/timestamp.ts';
 import { hexByte, MsgpackError } from './error.ts';
 import { Scanner } from './scan.ts';
@@ -94,7 +94,7 @@ export class Decoder {
   }
 
   /** A byte slice that shares no memory with the input; nil is `null`. */
-  bytes(copy = pooledCopy): Uint8Array | null {
+  bytes(copy = unpooledCopy): Uint8Array | null {
     if (this.isArrayNext()) return this.#bytesFromArray();
     const size = this.#rawHeader();
     return size < 0 ? null : copy(this.#bytes, this.#at, this.#advance(size));

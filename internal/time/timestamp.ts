@@ -120,3 +120,9 @@ export function frozenTimestamp(date: Date): Timestamp {
   if (!isSame) lastFrozen = Object.freeze(new Timestamp(time.unixSeconds, time.nanoseconds));
   return lastFrozen;
 }
+
+/** Returns a new, unfrozen {@link Timestamp} with the same time and zone offset. */
+export function copyTime(time: Date): Timestamp {
+  const { unixSeconds, nanoseconds, zoneOffsetSeconds } = Timestamp.from(time);
+  return new Timestamp(unixSeconds, nanoseconds, zoneOffsetSeconds);
+}

@@ -1,7 +1,7 @@
 import { requireSync } from '../../internal/callbacks.ts';
 import { assertOptions } from '../../internal/checks.ts';
-import { copyForUser } from '../../internal/slab.ts';
-import { frozenTimestamp, Timestamp } from '../../internal/time/timestamp.ts';
+import { copyForUser, unpooledCopy } from '../../internal/slab.ts';
+import { copyTime, frozenTimestamp, Timestamp } from '../../internal/time/timestamp.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { NodeFailure } from '../node-status.ts';
 
@@ -58,8 +58,8 @@ export interface Log {
   /**
    * The command, which is opaque to Raft. `null` represents Go's nil slice, which an FSM never
    * receives; see {@link AppliedLog}. The underlying `.buffer` may be larger: respect `byteOffset`
-   * and `byteLength`. A log store or transport must never modify or transfer that buffer, because
-   * other entries share it.
+   * and `byteLength`. A log store or transport must never modify or transfer the buffer of an entry
+   * that the node passes to it, because other entries share it.
    */
   readonly data: Uint8Array | null;
   /** Opaque bytes stored alongside the command, for middleware. An FSM gets `null` if empty. */
@@ -144,6 +144,46 @@ export function copyLog({ index, term, type, data, extensions, appendedAt }: Log
   };
 }
 
+/** Copies an entry exactly, for a caller that may modify or transfer any part of it. */
+export function cloneLog(log: Log): Log {
+  const { data, extensions, appendedAt } = log;
+  return {
+    ...log,
+    data: data && unpooledCopy(data),
+    extensions: extensions && unpooledCopy(extensions),
+    appendedAt: appendedAt && copyTime(appendedAt),
+  };
+}
+
+/**
+ * An extra argument with which the node asks a built-in store or transport for entries that may
+ * share memory, which saves a copy. Every other caller gets entries of its own. It is an argument
+ * and not a separate method, so that the node still calls a method that an application overrides.
+ *
+ * @internal
+ */
+export const SHARED_READ = Symbol('shared read');
+/** @internal */
+export type SharedRead = typeof SHARED_READ;
+
+/**
+ * Returns `logs` for a {@link SHARED_READ}, and otherwise copies that belong to the caller.
+ *
+ * @internal
+ */
+export function logsForCaller(logs: Log[], shared: SharedRead | undefined): Log[] {
+  return shared === SHARED_READ ? logs : logs.map(cloneLog);
+}
+
+/**
+ * Like {@link logsForCaller}, for one entry.
+ *
+ * @internal
+ */
+export function logForCaller(log: Log, shared: SharedRead | undefined): Log {
+  return shared === SHARED_READ ? log : cloneLog(log);
+}
+
 /** A value or a promise of one. Synchronous results are used without delay. */
 export type MaybePromise<T> = T | Promise<T>;
 
@@ -171,13 +211,15 @@ export interface DiskReport {
 export interface LogStore {
   /** @internal Free space and the last fatal error. Only the built-in disk stores provide it. */
   readonly diskReport?: DiskReport | undefined;
+  /** @internal The argument for a read that may share memory. Only the built-in stores have it. */
+  readonly sharedRead?: SharedRead | undefined;
   /** Returns the lowest stored index, or 0 if the log is empty. Go: `LogStore.FirstIndex`. */
   firstIndex(): MaybePromise<number>;
   /** Returns the highest stored index, or 0 if the log is empty. Go: `LogStore.LastIndex`. */
   lastIndex(): MaybePromise<number>;
   /**
-   * Returns the entry at `index`. If there is none, fails with `ErrLogNotFound`, unwrapped.
-   * Go: `LogStore.GetLog`.
+   * Returns the entry at `index`. If there is none, fails with `ErrLogNotFound`, unwrapped. The
+   * built-in stores return a copy, which the caller may modify or transfer. Go: `LogStore.GetLog`.
    */
   getLog(index: number): MaybePromise<Log>;
   /** Stores one entry. Go: `LogStore.StoreLog`. */
@@ -206,6 +248,7 @@ export interface RangeReadingLogStore extends LogStore {
    * Returns consecutive entries from `first` up to at most `last`. Stops before their data exceeds
    * `maxBytes`, but always returns at least one. It may stop earlier, for example at the end of a
    * file, so callers must loop. Throws `ErrLogNotFound` if `first` or `last` is not in the log.
+   * The built-in stores return copies, which the caller may modify or transfer.
    */
   getLogRange(first: number, last: number, maxBytes: number): MaybePromise<Log[]>;
 }
@@ -254,6 +297,30 @@ export function isTailReplacing(store: LogStore): store is TailReplacingLogStore
 /** True when `store` can read a range in one call. */
 export function isRangeReading(store: LogStore): store is RangeReadingLogStore {
   return hasMethod(store, 'getLogRange');
+}
+
+/** Calls `getLog` as the node; see {@link SHARED_READ}. */
+export function getSharedLog(store: LogStore, index: number): MaybePromise<Log> {
+  const reader: { getLog(index: number, shared?: SharedRead): MaybePromise<Log> } = store;
+  return reader.getLog(index, store.sharedRead);
+}
+
+/** Calls `getLogRange` as the node; see {@link SHARED_READ}. */
+export function getSharedLogRange(
+  store: RangeReadingLogStore,
+  first: number,
+  last: number,
+  maxBytes: number,
+): MaybePromise<Log[]> {
+  const reader: {
+    getLogRange(
+      first: number,
+      last: number,
+      maxBytes: number,
+      shared?: SharedRead,
+    ): MaybePromise<Log[]>;
+  } = store;
+  return reader.getLogRange(first, last, maxBytes, store.sharedRead);
 }
 
 /** True when `store` persists the commit index. */

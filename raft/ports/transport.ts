@@ -1,6 +1,7 @@
 import { type Channel, ChannelClosedError } from '../../internal/channel.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { ServerAddress, ServerID } from '../configuration.ts';
+import type { SharedRead } from './log.ts';
 import type {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -111,6 +112,8 @@ export interface Transport {
    * equivalent.
    */
   readonly certificateExpiry?: Date | undefined;
+  /** @internal The argument for a consumer whose entries may share memory. */
+  readonly sharedRead?: SharedRead | undefined;
   /** Returns the channel of incoming requests, the same on every call. Go: `Transport.Consumer`. */
   consumer(): Channel<RPC>;
   /** Returns the address at which peers reach this node. Go: `Transport.LocalAddr`. */
@@ -303,4 +306,10 @@ export interface ServerAddressProvider {
    * Go: `ServerAddressProvider.ServerAddr`.
    */
   serverAddr(id: ServerID): ServerAddress | Promise<ServerAddress>;
+}
+
+/** Calls `consumer` as the node, whose entries may share memory; see `SHARED_READ`. */
+export function sharedConsumer(transport: Transport): Channel<RPC> {
+  const source: { consumer(shared?: SharedRead): Channel<RPC> } = transport;
+  return source.consumer(transport.sharedRead);
 }

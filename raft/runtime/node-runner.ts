@@ -15,7 +15,7 @@ import { failureOf } from '../failure.ts';
 import type { RaftNode } from '../node.ts';
 import type { NodeFailure } from '../node-status.ts';
 import type { ObservationData } from '../observation.ts';
-import { supportsClose } from '../ports/transport.ts';
+import { sharedConsumer, supportsClose } from '../ports/transport.ts';
 import { RaftState } from '../state.ts';
 import { FsmLoop } from './fsm/fsm-loop.ts';
 import { LeadershipNotifier } from './leadership-notifier.ts';
@@ -305,7 +305,7 @@ export class NodeRunner implements NodeContext {
     const fail = (error: unknown): void => this.fail(asError(error));
     try {
       trans.setHeartbeatHandler((rpc) => void this.#inbound.handle(rpc));
-      this.#inbound.run(trans.consumer()).catch(fail);
+      this.#inbound.run(sharedConsumer(trans)).catch(fail);
     } catch (error) {
       fail(error);
     }

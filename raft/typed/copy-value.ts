@@ -1,4 +1,4 @@
-import { Timestamp } from '../../internal/time/timestamp.ts';
+import { copyTime, Timestamp } from '../../internal/time/timestamp.ts';
 import {
   isArrayBuffer,
   isBytes,
@@ -8,11 +8,6 @@ import {
   isRegExp,
   isSet,
 } from '../../internal/type-guards.ts';
-
-function copyTime(time: Date): Timestamp {
-  const { unixSeconds, nanoseconds, zoneOffsetSeconds } = Timestamp.from(time);
-  return new Timestamp(unixSeconds, nanoseconds, zoneOffsetSeconds);
-}
 
 /**
  * Deep-copies a value returned by a state machine. Errors and other instances keep their class and

@@ -1,12 +1,15 @@
 import { utf8 } from '../../internal/bytes.ts';
 import { assertPositiveInteger } from '../../internal/validators.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
-import type {
-  CommitTrackingLogStore,
-  Log,
-  MonotonicLogStore,
-  RangeReadingLogStore,
-  TailReplacingLogStore,
+import {
+  type CommitTrackingLogStore,
+  type Log,
+  logsForCaller,
+  type MonotonicLogStore,
+  type RangeReadingLogStore,
+  SHARED_READ,
+  type SharedRead,
+  type TailReplacingLogStore,
 } from '../../raft/ports/log.ts';
 import type { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 import {
@@ -77,6 +80,8 @@ export class IndexedDBStore
 {
   /** The node's snapshot store, usable until this store is closed. */
   readonly snapshots: FileSnapshotStore;
+  /** @internal */
+  readonly sharedRead: SharedRead = SHARED_READ;
   readonly #database: Database;
   readonly #staged: StagedCommitIndex;
   #bounds: LogBounds;
@@ -108,14 +113,25 @@ export class IndexedDBStore
   }
 
   /** Reads the entry at `index`. Rejects with `ErrLogNotFound` if it does not exist. */
-  async getLog(index: number): Promise<Log> {
-    const [log] = await this.getLogRange(index, index, FIRST_ENTRY_ONLY);
+  getLog(index: number): Promise<Log>;
+  /** @internal */
+  getLog(index: number, shared?: SharedRead): Promise<Log>;
+  async getLog(index: number, shared?: SharedRead): Promise<Log> {
+    const [log] = await this.getLogRange(index, index, FIRST_ENTRY_ONLY, shared);
     if (log === undefined) throw ErrLogNotFound;
     return log;
   }
 
   /** Reads entries `first` to `last`; see {@link RangeReadingLogStore.getLogRange}. */
-  async getLogRange(first: number, last: number, maxBytes: number): Promise<Log[]> {
+  getLogRange(first: number, last: number, maxBytes: number): Promise<Log[]>;
+  /** @internal */
+  getLogRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Promise<Log[]>;
+  async getLogRange(
+    first: number,
+    last: number,
+    maxBytes: number,
+    shared?: SharedRead,
+  ): Promise<Log[]> {
     this.assertOpen();
     if (first < this.#bounds.first || last > this.#bounds.last || first === 0) throw ErrLogNotFound;
     const startMs = performance.now();
@@ -132,7 +148,7 @@ export class IndexedDBStore
       return record && decodeRecord(index, record);
     });
     if (logs === undefined) throw ErrLogNotFound;
-    return logs;
+    return logsForCaller(logs, shared);
   }
 
   /** Stages a commit index, to be persisted with the next batch of entries. */

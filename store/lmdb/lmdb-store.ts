@@ -1,11 +1,15 @@
 import { assertPositiveInteger } from '../../internal/validators.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
-import type {
-  CommitTrackingLogStore,
-  ConfigurationTrackingLogStore,
-  Log,
-  RangeReadingLogStore,
-  TailReplacingLogStore,
+import {
+  type CommitTrackingLogStore,
+  type ConfigurationTrackingLogStore,
+  type Log,
+  logForCaller,
+  logsForCaller,
+  type RangeReadingLogStore,
+  SHARED_READ,
+  type SharedRead,
+  type TailReplacingLogStore,
 } from '../../raft/ports/log.ts';
 import { checkLogs, checkRange, type DeletedRange, NO_ENTRIES } from '../arguments.ts';
 import { StableKeys } from '../stable-keys.ts';
@@ -42,6 +46,8 @@ export class LMDBStore
     TailReplacingLogStore,
     RangeReadingLogStore
 {
+  /** @internal */
+  readonly sharedRead: SharedRead = SHARED_READ;
   readonly #log: BlockLog;
   readonly #staged: StagedCommitIndex;
   readonly #maxBlockBytes: number;
@@ -67,21 +73,27 @@ export class LMDBStore
   }
 
   /** Returns a copy of the entry at `index`. Throws `ErrLogNotFound` if it does not exist. */
-  getLog(index: number): Log {
+  getLog(index: number): Log;
+  /** @internal */
+  getLog(index: number, shared?: SharedRead): Log;
+  getLog(index: number, shared?: SharedRead): Log {
     const startMs = performance.now();
     this.assertOpen();
     const log = this.#log.get(index);
     this.recordReadLatency(startMs);
     if (log === undefined) throw ErrLogNotFound;
-    return log;
+    return logForCaller(log, shared);
   }
 
   /** Returns entries `first` to `last`; see {@link RangeReadingLogStore.getLogRange}. */
-  getLogRange(first: number, last: number, maxBytes: number): Log[] {
+  getLogRange(first: number, last: number, maxBytes: number): Log[];
+  /** @internal */
+  getLogRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Log[];
+  getLogRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Log[] {
     this.assertOpen();
     const logs = this.#log.getRange(first, last, maxBytes);
     if (logs === undefined) throw ErrLogNotFound;
-    return logs;
+    return logsForCaller(logs, shared);
   }
 
   /** Stages a commit index, to be persisted with the next batch of entries. */

@@ -1,13 +1,16 @@
 import type { EditableFileSystem } from '../../internal/files/file-system.ts';
 import { assertPositiveInteger } from '../../internal/validators.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
-import type {
-  CommitTrackingLogStore,
-  ConfigurationTrackingLogStore,
-  Log,
-  MonotonicLogStore,
-  RangeReadingLogStore,
-  TailReplacingLogStore,
+import {
+  type CommitTrackingLogStore,
+  type ConfigurationTrackingLogStore,
+  type Log,
+  logsForCaller,
+  type MonotonicLogStore,
+  type RangeReadingLogStore,
+  SHARED_READ,
+  type SharedRead,
+  type TailReplacingLogStore,
 } from '../../raft/ports/log.ts';
 import { checkLogs, checkRange, FIRST_ENTRY_ONLY } from '../arguments.ts';
 import { type KeyDatabase, preparePut, readNumber, readValue, StableKeys } from '../stable-keys.ts';
@@ -44,6 +47,8 @@ export class WALStore
     RangeReadingLogStore,
     MonotonicLogStore
 {
+  /** @internal */
+  readonly sharedRead: SharedRead = SHARED_READ;
   readonly #database: KeyDatabase;
   readonly #log: SegmentLog;
   readonly #staged: StagedCommitIndex;
@@ -74,19 +79,30 @@ export class WALStore
   }
 
   /** Reads the entry at `index`. Rejects with `ErrLogNotFound` if it does not exist. */
-  async getLog(index: number): Promise<Log> {
-    const [log] = await this.getLogRange(index, index, FIRST_ENTRY_ONLY);
+  getLog(index: number): Promise<Log>;
+  /** @internal */
+  getLog(index: number, shared?: SharedRead): Promise<Log>;
+  async getLog(index: number, shared?: SharedRead): Promise<Log> {
+    const [log] = await this.getLogRange(index, index, FIRST_ENTRY_ONLY, shared);
     if (log === undefined) throw ErrLogNotFound;
     return log;
   }
 
   /** Reads entries `first` to `last`; see {@link RangeReadingLogStore.getLogRange}. */
-  async getLogRange(first: number, last: number, maxBytes: number): Promise<Log[]> {
+  getLogRange(first: number, last: number, maxBytes: number): Promise<Log[]>;
+  /** @internal */
+  getLogRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Promise<Log[]>;
+  async getLogRange(
+    first: number,
+    last: number,
+    maxBytes: number,
+    shared?: SharedRead,
+  ): Promise<Log[]> {
     this.assertOpen();
     const startMs = performance.now();
     const logs = await this.#log.read(first, last, maxBytes);
     this.recordReadLatency(startMs);
-    return logs;
+    return logsForCaller(logs, shared);
   }
 
   /** Stages a commit index, to be persisted with the next batch of entries. */

@@ -31,7 +31,11 @@ class Peer implements StreamConnection {
 
   constructor() {
     const context = { inbox, limiter, clock, logger, timeFormat: 'binary' } as const;
-    const none = { heartbeatHandler: () => null, instruments: () => silentNetInstruments };
+    const none = {
+      sharesEntries: () => true,
+      heartbeatHandler: () => null,
+      instruments: () => silentNetInstruments,
+    };
     this.connection = new ServerConnection(this, { ...context, ...none, limits: TRANSPORT_LIMITS });
   }
 

@@ -20,6 +20,7 @@ import {
   ErrPipelineShutdown,
   ErrTransportShutdown,
 } from '../../raft/errors.ts';
+import { SHARED_READ, type SharedRead } from '../../raft/ports/log.ts';
 import type {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -136,6 +137,8 @@ class AddressResolver {
 export class NetworkTransport
   implements Transport, WithPreVote, WithClose, WithDisconnectHandler, WithMeter
 {
+  /** @internal */
+  readonly sharedRead: SharedRead = SHARED_READ;
   /**
    * Scales the snapshot timeout: a transfer is allowed one `timeout` per `timeoutScale` bytes. Must
    * be positive. Default: 256 KiB. Go: `NetworkTransport.TimeoutScale`.
@@ -158,6 +161,8 @@ export class NetworkTransport
   #disconnectHandler: (peer: PeerName) => void = () => {};
   /** The last encoded address. */
   #encoded = { address: '', bytes: utf8('') };
+  /** True once a node is the consumer; see {@link SHARED_READ}. */
+  #sharesEntries = false;
   #closing: Promise<void> | null = null;
   #instruments = silentNetInstruments;
 
@@ -197,6 +202,7 @@ export class NetworkTransport
       clock: this.#clock,
       logger: rateLimitLogs(this.#logger, this.#clock, limits.maxWarnings),
       timeFormat: this.#timeFormat,
+      sharesEntries: () => this.#sharesEntries,
       heartbeatHandler: () => this.#heartbeatHandler,
       snapshotHandler: config.snapshotHandler ?? (() => null),
       instruments: () => this.#instruments,
@@ -208,7 +214,11 @@ export class NetworkTransport
     return this.#stream.certificateExpiry;
   }
 
-  consumer(): Channel<RPC> {
+  consumer(): Channel<RPC>;
+  /** @internal */
+  consumer(shared?: SharedRead): Channel<RPC>;
+  consumer(shared?: SharedRead): Channel<RPC> {
+    if (shared === SHARED_READ) this.#sharesEntries = true;
     return this.#inbox;
   }
 
@@ -278,7 +288,7 @@ export class NetworkTransport
     const address = this.#addresses.resolveSync(id, addr);
     // Cached because a leader encodes its own address for every request.
     if (address !== this.#encoded.address) this.#encoded = { address, bytes: utf8(address) };
-    return this.#encoded.bytes;
+    return this.#encoded.bytes.slice();
   }
 
   decodePeer(bytes: Uint8Array): ServerAddress {

@@ -69,6 +69,7 @@ function serve(capacity = 1000): void {
       error: (fields: LogFields, message: string) => errors.push([fields, message]),
     },
     timeFormat: 'binary',
+    sharesEntries: () => true,
     heartbeatHandler: () => heartbeats,
     instruments: () => silentNetInstruments,
   });

@@ -10,6 +10,7 @@ import { asError } from '../../raft/errors.ts';
 import { TRUST_CHANGED } from '../../raft/failure.ts';
 import { isHeartbeat, type RPCRequest } from '../../raft/ports/messages.ts';
 import { type PeerName, RPC, type RPCResponse } from '../../raft/ports/transport.ts';
+import { cloneMessage } from '../clone-message.ts';
 import type { Inbox } from '../inbox.ts';
 import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
@@ -34,6 +35,8 @@ export interface ServerContext {
   readonly timeFormat: TimeFormat;
   readonly limiter: ConnectionLimiter;
   readonly limits: TransportLimits;
+  /** True if a request's entries or snapshot chunks may share memory with others. */
+  sharesEntries(): boolean;
   heartbeatHandler(): ((rpc: RPC) => void) | null;
   snapshotHandler?(): ((rpc: RPC) => void) | null;
   instruments(): NetInstruments;
@@ -214,8 +217,13 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   }
 
   #dispatch(command: RPCRequest, sizeBytes: number): void {
+    const mayShare = this.#context.sharesEntries();
     if (command.kind === 'InstallSnapshotRequest') {
-      this.#snapshot = new IncomingSnapshot(command.size, () => this.#applyBackpressure());
+      this.#snapshot = new IncomingSnapshot(
+        command.size,
+        () => this.#applyBackpressure(),
+        mayShare,
+      );
       // Bytes that arrived with the request belong to the snapshot.
       if (this.#buffer.length > 0) this.#snapshot.feed(this.#buffer.takeBytes(command.size));
     }
@@ -237,7 +245,8 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
       enqueuedMs = this.#metricsNowMs();
       instruments['raft.net.rpcEnqueue'].record(enqueuedMs - decodedMs, labels);
     };
-    const rpc = new RPC(command, this.#snapshot, (reply) => {
+    const request = mayShare ? command : cloneMessage(command);
+    const rpc = new RPC(request, this.#snapshot, (reply) => {
       const waitedMs = Math.max(0, this.#metricsNowMs() - enqueuedMs);
       instruments['raft.net.rpcRespond'].record(waitedMs, labels);
       slot.reply = reply;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { transfer } from '../../dev/fixtures/ownership.ts';
 import { IncomingSnapshot } from './snapshot-stream.ts';
 
 async function lengthOf(snapshot: IncomingSnapshot): Promise<number> {
@@ -26,4 +27,11 @@ describe('IncomingSnapshot', () => {
     snapshot.abandon();
     expect(await lengthOf(snapshot)).toBe(0);
   });
+});
+
+it('yields chunks that the reader can transfer without losing the next request', async () => {
+  const snapshot = new IncomingSnapshot(10, () => {});
+  const rest = snapshot.feed(new Uint8Array(12));
+  for await (const chunk of snapshot) transfer(chunk);
+  expect(rest).toHaveLength(2);
 });

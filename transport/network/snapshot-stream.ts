@@ -1,3 +1,4 @@
+import { withOwnBuffer } from '../../internal/bytes.ts';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { fillYoungHeap } from '../../internal/gc.ts';
 import { RaftError } from '../../internal/raft-error.ts';
@@ -70,6 +71,8 @@ export function sendSnapshot(
 export class IncomingSnapshot implements AsyncIterable<Uint8Array> {
   readonly #size: number;
   /** Called after bytes were read. */
+  /** True if a chunk may share its buffer with other received bytes. */
+  readonly #mayShare: boolean;
   readonly #onRead: () => void;
   readonly #chunks = new RingBuffer<Uint8Array>();
   #unreadBytes = 0;
@@ -81,7 +84,8 @@ export class IncomingSnapshot implements AsyncIterable<Uint8Array> {
   #isAbandoned = false;
   #readable: Deferred<void> | null = null;
 
-  constructor(size: number, onRead: () => void) {
+  constructor(size: number, onRead: () => void, mayShare = false) {
+    this.#mayShare = mayShare;
     this.#size = size;
     this.#missingBytes = size;
     this.#onRead = onRead;
@@ -110,7 +114,7 @@ export class IncomingSnapshot implements AsyncIterable<Uint8Array> {
       if (chunk !== undefined) {
         this.#unreadBytes -= chunk.length;
         this.#onRead();
-        yield chunk;
+        yield this.#mayShare ? chunk : withOwnBuffer(chunk);
       } else if (this.#failure !== null) {
         throw this.#failure;
       } else if (this.#hasEnded) {

@@ -10,7 +10,7 @@ import {
   Struct,
   uint,
 } from '../../internal/msgpack/struct.ts';
-import { copyEntryData } from '../../internal/slab.ts';
+import { copyEntryData, pooledCopy } from '../../internal/slab.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { isLogType, type Log, LogType } from '../../raft/ports/log.ts';
 import type {
@@ -74,7 +74,7 @@ const logFields: readonly Field<Draft<Log>>[] = [
     key: 'Extensions',
     write: (to, from) => to.bytes(from.extensions),
     read: (from, into) => {
-      into.extensions = from.bytes();
+      into.extensions = from.bytes(pooledCopy);
     },
   },
   {

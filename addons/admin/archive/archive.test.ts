@@ -6,6 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { constants, gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { needs } from '../../../dev/fixtures/needs.ts';
+import { transfer } from '../../../dev/fixtures/ownership.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { Configuration } from '../../../raft/configuration.ts';
 import { type Backup, readArchive, writeArchive } from './archive.ts';
@@ -163,4 +164,13 @@ it('leaves the existing file intact if the write fails or the archive is truncat
   );
   await expect(writeArchiveFile(path, archive(Buffer.alloc(10)))).rejects.toThrow('got 10');
   expect([await readdir(directory), await readFile(path, 'utf8')]).toEqual([['backup'], 'older']);
+});
+
+it('yields chunks that the caller can transfer', async () => {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of archive()) {
+    chunks.push(Uint8Array.from(chunk));
+    transfer(chunk);
+  }
+  expect(await read(Buffer.concat(chunks))).toMatchObject({ state: STATE });
 });

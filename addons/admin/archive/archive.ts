@@ -7,6 +7,7 @@ import { ReadableStream } from 'node:stream/web';
 import { createGunzip, createGzip } from 'node:zlib';
 import { Configuration, type SnapshotMeta } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { unpooledCopy } from '../../../internal/slab.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../../snapshot/internal.ts';
 
@@ -65,7 +66,8 @@ export async function* writeArchive(backup: Backup): AsyncGenerator<Uint8Array, 
     await add(SUMS, sums.length, [sums]);
   };
   addAll().then(controller.finalize).catch(controller.error);
-  yield* pipeThrough(readable, createGzip());
+  // zlib goes on writing to the buffer of a chunk that it has already returned.
+  for await (const chunk of pipeThrough(readable, createGzip())) yield unpooledCopy(chunk);
 }
 
 async function* hashAndCheckSize(

@@ -5,6 +5,8 @@ import { invalidStoreResult, isIndex } from '../../arguments.ts';
 import {
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
+  getSharedLog,
+  getSharedLogRange,
   isCommitTracking,
   isConfigurationTracking,
   isMonotonicStore,
@@ -59,7 +61,7 @@ export class CheckedLogs implements LogStore, MonotonicLogStore {
         validateResult(
           `getLogRange(${first}, ${last})`,
           `1 to ${last - first + 1} entries starting at ${first}`,
-          store.getLogRange(first, last, maxBytes),
+          getSharedLogRange(store, first, last, maxBytes),
           (result) =>
             Array.isArray(result) &&
             result.length > 0 &&
@@ -99,7 +101,7 @@ export class CheckedLogs implements LogStore, MonotonicLogStore {
   }
 
   getLog(index: number): MaybePromise<Log> {
-    const result = this.#store.getLog(index);
+    const result = getSharedLog(this.#store, index);
     return validateResult(`getLog(${index})`, `entry ${index}`, result, (log) =>
       isEntry(log, index),
     );

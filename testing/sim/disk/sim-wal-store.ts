@@ -1,5 +1,6 @@
 import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
 import { asError, codeOf } from '../../../raft/errors.ts';
+import type { SharedRead } from '../../../raft/ports/log.ts';
 import { isTracked, type Log } from '../../../raft/ports/log.ts';
 import {
   decodeUint64,
@@ -145,11 +146,16 @@ export class SimWALStore extends WALStore {
     return found;
   }
 
-  override async getLogRange(first: number, last: number, maxBytes: number): Promise<Log[]> {
+  override async getLogRange(
+    first: number,
+    last: number,
+    maxBytes: number,
+    shared?: SharedRead,
+  ): Promise<Log[]> {
     const { visible, name, log } = this.#disk;
     const before = Array.from({ length: last - first + 1 }, (_, i) => visible.entry(first + i));
     const logs = await trackCorruption(this.#disk, first, () =>
-      super.getLogRange(first, last, maxBytes),
+      super.getLogRange(first, last, maxBytes, shared),
     );
     for (const [i, found] of logs.entries()) {
       // Entries may be replaced while they are read.
