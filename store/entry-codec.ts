@@ -1,4 +1,4 @@
-import { copyBytes } from '../internal/bytes.ts';
+import { copyBytes, utf8ToString } from '../internal/bytes.ts';
 import { throwInvalid } from '../internal/checks.ts';
 import { crc32 } from '../internal/checksum/crc32.ts';
 import { RaftError } from '../internal/raft-error.ts';
@@ -90,6 +90,16 @@ export function decodeUint64(bytes: Uint8Array, what: string): number {
   const value = getInt64(bytes, 0);
   if (!Number.isSafeInteger(value) || value < 0) throw corrupt(what, 'integer is above 2^53-1');
   return value;
+}
+
+/** Parses a stored JSON value. Throws `ERR_STORE_CORRUPT` if it is malformed. */
+export function decodeJSON(bytes: Uint8Array, what: string): unknown {
+  const text = utf8ToString(bytes);
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw corrupt(what, `invalid contents: ${text.slice(0, 100)}`);
+  }
 }
 
 /** A key and its encoded record, as stored on disk. */

@@ -26,7 +26,8 @@ export interface Watermark extends SegmentEnd {
   readonly transaction: number;
 }
 
-const NONE: Watermark = { transaction: 0, segment: '', last: 0 };
+/** Stands in for a watermark that is missing or corrupt. */
+export const NO_WATERMARK: Watermark = { transaction: 0, segment: '', last: 0 };
 
 function decode(record: Uint8Array): Watermark {
   try {
@@ -34,7 +35,7 @@ function decode(record: Uint8Array): Watermark {
     const [transaction, segment, last]: unknown[] = JSON.parse(text);
     return { transaction: Number(transaction), segment: String(segment), last: Number(last) };
   } catch {
-    return NONE;
+    return NO_WATERMARK;
   }
 }
 
@@ -43,7 +44,7 @@ export async function readWatermark(directory: string): Promise<Watermark> {
   try {
     return decode(await readFile(join(directory, WATERMARK_FILE)));
   } catch (error) {
-    if (hasCode(error, 'ENOENT')) return NONE;
+    if (hasCode(error, 'ENOENT')) return NO_WATERMARK;
     throw error;
   }
 }

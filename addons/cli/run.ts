@@ -4,7 +4,6 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { hasSecret } from '../../internal/redact.ts';
 import { asError, codeOf } from '../../raft/internal.ts';
 import { NotADataDirectory } from '../admin/stored/data-paths.ts';
-import { isSystemError } from '../admin/stored/findings.ts';
 import { addBackup, addInspect, addRestore } from './commands/backup.ts';
 import { addCompare } from './commands/compare.ts';
 import { addDashboard } from './commands/dashboard.ts';
@@ -63,7 +62,8 @@ const SYSTEM_ERROR_MESSAGES = new Map([
 export function describeError(error: Error): string {
   const ours = [Failure, NotADataDirectory, RaftError, MsgpackError];
   if (ours.some((type) => error instanceof type)) return error.message;
-  if (!isSystemError(error)) return error.stack ?? error.message;
+  const isSystemError = 'syscall' in error;
+  if (!isSystemError) return error.stack ?? error.message;
   const explanation = SYSTEM_ERROR_MESSAGES.get(codeOf(error));
   if (explanation === undefined) return error.message;
   return 'path' in error ? `${explanation}: ${error.path}` : explanation;

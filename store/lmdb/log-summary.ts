@@ -1,7 +1,8 @@
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { utf8 } from '../../internal/bytes.ts';
 import { allocate } from '../../internal/slab.ts';
 import {
   corrupt,
+  decodeJSON,
   decodeUint64,
   decodeValue,
   encodeValue,
@@ -91,9 +92,8 @@ export function decodeSummary(recordOf: (key: string) => Uint8Array | undefined)
   for (let offset = INTEGER_BYTES; offset < commit.length; offset += 2 * INTEGER_BYTES) {
     ranges.push({ first: integerAt(offset), last: integerAt(offset + INTEGER_BYTES) });
   }
-  return {
-    commitIndex: integerAt(0),
-    ranges,
-    tracked: JSON.parse(utf8ToString(read('tracked', 'the list of tracked indexes'))),
-  };
+  const what = 'the list of tracked indexes';
+  const tracked = decodeJSON(read('tracked', what), what);
+  if (!Array.isArray(tracked)) throw corrupt(what, 'it is not an array');
+  return { commitIndex: integerAt(0), ranges, tracked };
 }

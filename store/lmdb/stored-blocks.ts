@@ -1,9 +1,10 @@
 import { utf8ToString } from '../../internal/bytes.ts';
 import type { Log } from '../../raft/ports/log.ts';
+import { throwUnlessCorruption } from '../corruption.ts';
 import { corrupt, decodeUint64 } from '../entry-codec.ts';
 import { type IndexRange, intersect } from './index-ranges.ts';
 import { describeBlock, LogBlock } from './log-block.ts';
-import { decodeSummary } from './log-summary.ts';
+import { decodeSummary, type LogSummary } from './log-summary.ts';
 import type { CorruptionHandler, PageReader } from './page-reader.ts';
 
 /**
@@ -18,15 +19,27 @@ export interface StoredBlock extends IndexRange {
   read(): Log[];
 }
 
-/** Returns the log's ranges, or none if the summary is corrupt or 1.0.0-rc.2 wrote it. */
-async function readRanges(file: PageReader): Promise<readonly IndexRange[]> {
+/** Reads the records of the root database, by key. */
+export async function rootRecords(
+  file: PageReader,
+  onCorruption: CorruptionHandler,
+): Promise<Map<string, Uint8Array>> {
   const records = new Map<string, Uint8Array>();
-  for await (const { key, record } of file.root(() => {})) records.set(utf8ToString(key), record);
-  try {
-    return decodeSummary((key) => records.get(key)).ranges;
-  } catch {
-    return [];
+  for await (const { key, record } of file.root(onCorruption)) {
+    records.set(utf8ToString(key), record);
   }
+  return records;
+}
+
+async function readSummary(file: PageReader): Promise<LogSummary> {
+  const records = await rootRecords(file, throwUnlessCorruption);
+  return decodeSummary((key) => records.get(key));
+}
+
+/** Returns the commit index, or 0 if the log is empty. Throws if the summary is corrupt. */
+export async function storedCommitIndex(file: PageReader): Promise<number> {
+  const { done: isEmpty } = await file.database('logs', throwUnlessCorruption).next();
+  return isEmpty ? 0 : (await readSummary(file)).commitIndex;
 }
 
 function missing(range: IndexRange): StoredBlock {
@@ -64,7 +77,7 @@ function* blocksUpTo(
 
 /**
  * Yields the log of an LMDB store in index order, without opening the store. Omits the entries that
- * compaction left in the first block. Does not report a corrupt summary; `decodeSummary` does.
+ * compaction left in the first block. Does not report a corrupt summary; `storedCommitIndex` does.
  *
  * @param onCorruption called for each unreadable page or key
  */
@@ -72,7 +85,8 @@ export async function* storedBlocks(
   file: PageReader,
   onCorruption: CorruptionHandler,
 ): AsyncGenerator<StoredBlock, void> {
-  const ranges = await readRanges(file);
+  // There are no ranges if the summary is corrupt or 1.0.0-rc.2 wrote it.
+  const ranges = (await readSummary(file).catch(throwUnlessCorruption))?.ranges ?? [];
   let next = 1;
   for await (const { key, record } of file.database('logs', onCorruption)) {
     let last: number;

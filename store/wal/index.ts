@@ -41,14 +41,16 @@ export interface WALStoreOptions {
    */
   readonly skipPageChecks?: boolean;
   /**
-   * The size in bytes at which the log rolls over to a new segment file, 1 MiB or more. Disk space
-   * is reclaimed one segment at a time. Default: 64 MiB. raft-wal: `WithSegmentSize`.
+   * The size in bytes at which the log rolls over to a new segment file, from 1 MiB to 1 GiB. Disk
+   * space is reclaimed one segment at a time. Default: 64 MiB. raft-wal: `WithSegmentSize`.
    */
   readonly segmentBytes?: number;
 }
 
 const DEFAULT_SEGMENT_BYTES = 64 << 20;
 const MIN_SEGMENT_BYTES = 1 << 20;
+/** Startup reads the active segment into memory. */
+const MAX_SEGMENT_BYTES = 1 << 30;
 
 /**
  * Opens or creates a WAL store in the directory `path`. Only one store, in one process, can have a
@@ -72,7 +74,7 @@ export async function newWALStore(pathOrOptions: string | WALStoreOptions): Prom
   checkObject('options', 'a path, or an object with path', options);
   assertOptions('options', options, ['path', 'segmentBytes', 'skipPageChecks']);
   const { path, segmentBytes = DEFAULT_SEGMENT_BYTES } = options;
-  integerInRange(MIN_SEGMENT_BYTES)('segmentBytes', segmentBytes);
+  integerInRange(MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES)('segmentBytes', segmentBytes);
   const environment = await LMDBEnvironment.open(path, 'newWALStore', options.skipPageChecks);
   try {
     const { owner } = environment;

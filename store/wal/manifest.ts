@@ -1,6 +1,6 @@
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import type { FileSystem } from '../../internal/files/file-system.ts';
-import { corrupt } from '../entry-codec.ts';
+import { corrupt, decodeJSON } from '../entry-codec.ts';
 import type { SegmentEnd } from '../stable-keys.ts';
 import { FileWindow } from './file-window.ts';
 import { checksumSeed, frameAt } from './segment-frame.ts';
@@ -54,7 +54,7 @@ function isManifestEntry(value: unknown): value is ManifestEntry {
 /** Decodes the manifest, which is stored as JSON to keep it human-readable. */
 export function decodeManifest(bytes: Uint8Array | null): readonly ManifestEntry[] {
   if (bytes === null) return [];
-  const list: unknown = JSON.parse(utf8ToString(bytes));
+  const list = decodeJSON(bytes, 'the segment manifest');
   if (Array.isArray(list) && list.every(isManifestEntry)) return list;
   throw corrupt('the segment manifest', `invalid contents: ${utf8ToString(bytes).slice(0, 100)}`);
 }

@@ -104,15 +104,24 @@ export interface SegmentFrame {
   readonly entries: readonly StoredEntry[];
 }
 
-/** Parses the frame at `start`. Returns `null` if there is no valid frame header. */
-export function frameAt(bytes: Uint8Array, start: number, seed: number): SegmentFrame | null {
-  if (start + SECTOR_BYTES > bytes.length) return null;
-  const view = new DataView(bytes.buffer, bytes.byteOffset + start, bytes.length - start);
+/**
+ * Parses the frame at file position `start`. Returns `null` if there is no valid frame header.
+ *
+ * @param bytesStart the file position of `bytes`
+ */
+export function frameAt(
+  bytes: Uint8Array,
+  start: number,
+  seed: number,
+  bytesStart = 0,
+): SegmentFrame | null {
+  const rest = bytes.subarray(start - bytesStart);
+  if (rest.length < SECTOR_BYTES) return null;
+  const view = new DataView(rest.buffer, rest.byteOffset, rest.length);
   if (view.getUint32(MAGIC) !== FRAME_MAGIC || view.getUint32(SECTOR) !== start / SECTOR_BYTES) {
     return null;
   }
-  const sum = crc32(bytes, start + LENGTH, start + FRAME_HEADER_BYTES, seed);
-  if (view.getUint32(CHECKSUM) !== sum) return null;
+  if (view.getUint32(CHECKSUM) !== crc32(rest, LENGTH, FRAME_HEADER_BYTES, seed)) return null;
   const length = view.getUint32(LENGTH);
   const entriesEnd = Math.min(FRAME_HEADER_BYTES + length, view.byteLength);
   const entries: StoredEntry[] = [];
@@ -121,7 +130,7 @@ export function frameAt(bytes: Uint8Array, start: number, seed: number): Segment
     const end = record + view.getUint32(at + KEY_BYTES);
     if (end > entriesEnd) break;
     const index = view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
-    entries.push({ index, record: bytes.subarray(start + record, start + end) });
+    entries.push({ index, record: rest.subarray(record, end) });
     at = end;
   }
   const commitIndex = view.getUint32(COMMIT) * TWO_TO_32 + view.getUint32(COMMIT + 4);

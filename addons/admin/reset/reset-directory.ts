@@ -14,12 +14,18 @@ import {
   listMapFiles,
   newestMapFile,
   openError,
-  PageReader,
   RESET_MARKER_FILE,
+  throwUnlessCorruption,
   WATERMARK_FILE,
 } from '../../../store/internal.ts';
-import { ASIDE, findStores, LOST_AND_FOUND, SNAPSHOTS } from '../stored/data-paths.ts';
-import { remedyFor, throwUnlessCorruption } from '../stored/findings.ts';
+import {
+  ASIDE,
+  findStores,
+  LOST_AND_FOUND,
+  NotADataDirectory,
+  SNAPSHOTS,
+} from '../stored/data-paths.ts';
+import { remedyFor } from '../stored/findings.ts';
 import { readLog } from '../stored/read-log.ts';
 import { listSnapshots, readSnapshots } from '../stored/read-snapshots.ts';
 import { readStoredEntries, readStoredRecord } from '../stored/read-store.ts';
@@ -256,14 +262,7 @@ async function readDirectoryData(
     open: ({ id }) => createReadStream(join(snapshots ?? '', id, 'state.bin')),
     record: (wanted) => readStoredRecord(stores, wanted),
     async *entries() {
-      for (const path of stores) {
-        const file = await PageReader.open(path).catch(throwUnlessCorruption);
-        try {
-          if (file) yield* readStoredEntries(file, throwUnlessCorruption);
-        } finally {
-          await file?.close();
-        }
-      }
+      for (const path of stores) yield* readStoredEntries(path);
     },
     async unknownVersion() {
       const found: string[] = [];
@@ -271,7 +270,10 @@ async function readDirectoryData(
         await checkStoreVersion(dirname(path)).catch((error) => found.push(asError(error).message));
         await readLog(path, ({ what, remedy }) => {
           if (remedy === 'newer-release') found.push(what);
-        }).catch(throwUnlessCorruption);
+        }).catch((error: unknown) => {
+          // A store whose format key is corrupt looks like another program's database.
+          if (!(error instanceof NotADataDirectory)) throwUnlessCorruption(error);
+        });
       }
       const { bad } = await readSnapshots(snapshots);
       const newer = bad.find(({ error }) => remedyFor(error) === 'newer-release');
@@ -279,7 +281,10 @@ async function readDirectoryData(
     },
     async isIntact() {
       let findings = (await readSnapshots(snapshots)).bad.length;
-      for (const path of stores) await readLog(path, () => (findings += 1));
+      for (const path of stores) {
+        const log = await readLog(path, () => (findings += 1));
+        if (log?.isInUse === true) return false;
+      }
       return findings === 0 && (stores.length > 0 || snapshot === null);
     },
   };

@@ -1,9 +1,5 @@
 import { QUORATE } from '../../../internal/text.ts';
-import { isError } from '../../../internal/type-guards.ts';
-import { codeOf, hasCode } from '../../../raft/internal.ts';
-
-/** A file is missing, or the disk cannot read it. */
-const CORRUPTION_CODES = ['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO'];
+import { hasCode } from '../../../raft/internal.ts';
 
 /** The operator action that a finding requires. */
 export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release' | 'none';
@@ -48,14 +44,4 @@ export function remedyFor(error: unknown): Remedy {
   return hasCode(error, 'ERR_STORE_VERSION') || hasCode(error, 'ERR_UNSUPPORTED_SNAPSHOT')
     ? 'newer-release'
     : 'replace-node';
-}
-
-/** True for an operating system error, whose message includes the path. */
-export function isSystemError(error: unknown): boolean {
-  return isError(error) && 'syscall' in error;
-}
-
-/** Rethrows an error that does not indicate corruption, such as `EACCES`. */
-export function throwUnlessCorruption(error: unknown): undefined {
-  if (isSystemError(error) && !CORRUPTION_CODES.includes(codeOf(error))) throw error;
 }

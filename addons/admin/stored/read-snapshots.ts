@@ -12,8 +12,8 @@ import {
   readMetaFile,
   type StoredSnapshotMeta,
 } from '../../../snapshot/internal.ts';
+import { throwUnlessCorruption } from '../../../store/internal.ts';
 import { LOST_AND_FOUND } from './data-paths.ts';
-import { throwUnlessCorruption } from './findings.ts';
 
 /** A snapshot that cannot be used. */
 export interface BadSnapshot {

@@ -1,11 +1,8 @@
 /** Reads a store's files without opening the store, which may be in use or corrupt. */
 
 import type { Log } from '../../../index.ts';
-import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
-import { parseRecord, type StableRecord } from '../../../raft/internal.ts';
-import { decodeValue, FORMAT_KEY, PageReader } from '../../../store/internal.ts';
-import { throwUnlessCorruption } from './findings.ts';
-import { blocksOnDisk } from './read-log.ts';
+import { asError, parseRecord, type StableRecord } from '../../../raft/internal.ts';
+import { StoreReader, throwUnlessCorruption } from '../../../store/internal.ts';
 
 /**
  * Reads a stable record, treating a corrupt one as absent. Throws other errors, such as `EACCES`.
@@ -15,17 +12,15 @@ export async function readStoredRecord<T>(
   wanted: StableRecord<T>,
 ): Promise<T> {
   for (const path of stores) {
-    let file: PageReader | null = null;
+    const store = await StoreReader.open(path);
     try {
-      file = await PageReader.open(path);
-      for await (const { key, record } of file.database('stable', throwUnlessCorruption)) {
-        if (!bytesEqual(key, wanted.key)) continue;
-        return parseRecord(wanted, decodeValue(key, record, wanted.name));
+      for await (const { name, read } of store?.values() ?? []) {
+        if (name === wanted.name) return parseRecord(wanted, read());
       }
     } catch (error) {
       throwUnlessCorruption(error);
     } finally {
-      await file?.close();
+      await store?.close();
     }
   }
   return wanted.initial;
@@ -33,28 +28,31 @@ export async function readStoredRecord<T>(
 
 /** Reads the format name from a store's data file; `null` if it has none or it is corrupt. */
 export async function readStoredFormat(path: string): Promise<string | null> {
-  const file = await PageReader.open(path).catch(throwUnlessCorruption);
-  if (!file) return null;
-  try {
-    for await (const { key, record } of file.root(throwUnlessCorruption)) {
-      if (utf8ToString(key) === FORMAT_KEY) return utf8ToString(record);
-    }
-    return null;
-  } finally {
-    await file.close();
-  }
+  const store = await StoreReader.open(path);
+  return (await store?.format().finally(() => store.close())) || null;
 }
 
-/** Yields the readable entries, oldest first, and calls `failed` for each corrupt record or block. */
+/**
+ * Yields the readable entries, oldest first, and calls `onCorruption` for each corrupt record or
+ * block. Throws other errors. Returns whether the store changed while it was read.
+ */
 export async function* readStoredEntries(
-  file: PageReader,
-  failed: (error: unknown) => void,
-): AsyncGenerator<Log, void> {
-  for await (const { read } of blocksOnDisk(file, (_, error) => failed(error))) {
-    try {
-      yield* read();
-    } catch (error) {
-      failed(error);
+  path: string,
+  onCorruption: (error: Error) => void = () => {},
+): AsyncGenerator<Log, boolean> {
+  const store = await StoreReader.open(path, ({ error }) => onCorruption(error));
+  if (store === null) return false;
+  try {
+    for await (const { read } of store.blocks()) {
+      try {
+        yield* read();
+      } catch (error) {
+        throwUnlessCorruption(error);
+        onCorruption(asError(error));
+      }
     }
+    return await store.hasChanged();
+  } finally {
+    await store.close();
   }
 }

@@ -10,8 +10,8 @@ import {
   type SnapshotEnd,
 } from '../../../raft/internal.ts';
 import { FileSnapshotReader, parseSnapshotName } from '../../../snapshot/internal.ts';
+import { throwUnlessCorruption } from '../../../store/internal.ts';
 import { type DataPaths, findDataPaths, NotADataDirectory } from '../../admin/stored/data-paths.ts';
-import { throwUnlessCorruption } from '../../admin/stored/findings.ts';
 import {
   checkState,
   identifySnapshots,

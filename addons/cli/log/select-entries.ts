@@ -1,7 +1,5 @@
 import type { Log } from '../../../index.ts';
 import { findGoFiles } from '../../../internal/files/go-stores.ts';
-import { asError } from '../../../raft/internal.ts';
-import { PageReader } from '../../../store/internal.ts';
 import {
   type EntryExcerpt,
   excerptOf,
@@ -47,19 +45,12 @@ async function* readQuorateEntries(
   onCorruption: CorruptionHandler,
 ): AsyncGenerator<Log, void> {
   const errors: string[] = [];
-  const file = await PageReader.open(path);
-  try {
-    yield* readStoredEntries(file, (error) => errors.push(asError(error).message));
-    // After a few writes, LMDB reuses pages that the reader has yet to visit.
-    if (errors.length > 0 && (await file.hasChanged())) {
-      throw new NotADataDirectory(
-        `a node is writing to ${path}: pass its address, or stop it first`,
-      );
-    }
-    for (const text of errors) onCorruption(text);
-  } finally {
-    await file.close();
+  const hasChanged = yield* readStoredEntries(path, (error) => errors.push(error.message));
+  // After a few writes, LMDB reuses pages that the reader has yet to visit.
+  if (errors.length > 0 && hasChanged) {
+    throw new NotADataDirectory(`a node is writing to ${path}: pass its address, or stop it first`);
   }
+  for (const text of errors) onCorruption(text);
 }
 
 async function* readGoEntries(path: string): AsyncGenerator<Log, void> {

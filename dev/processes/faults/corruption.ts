@@ -1,6 +1,6 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { readLog, segmentEntries } from '../../../addons/admin/stored/read-log.ts';
+import { readLog } from '../../../addons/admin/stored/read-log.ts';
 import { readSnapshots } from '../../../addons/admin/stored/read-snapshots.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
@@ -8,6 +8,7 @@ import { decodeUint64 } from '../../../store/entry-codec.ts';
 import { describeBlock } from '../../../store/lmdb/log-block.ts';
 import { PageReader } from '../../../store/lmdb/page-reader.ts';
 import { storedBlocks } from '../../../store/lmdb/stored-blocks.ts';
+import { StoreReader } from '../../../store/store-reader.ts';
 import { checksumSeed, readSegment } from '../../../store/wal/segment-frame.ts';
 import { runProgram } from '../cluster/program.ts';
 
@@ -28,10 +29,6 @@ const DATABASE = 'raft/data.mdb';
 
 function throwAlreadyCorrupt(error: unknown): never {
   throw new Error(`data was already corrupt before fault injection: ${String(error)}`);
-}
-
-function throwAlreadyCorruptAt(where: string, error: unknown): never {
-  return throwAlreadyCorrupt(`${where}: ${String(error)}`);
 }
 
 async function newestSnapshot(directory: string): Promise<number> {
@@ -69,6 +66,7 @@ export async function recordTargets(
     targets.push({ name, file: where, bytes, isNeeded: last > covered, lastIndex: last });
   };
   let newest = path;
+  const store = await StoreReader.open(path, ({ error }) => throwAlreadyCorrupt(error));
   try {
     const firstIndexes = new Map<number, number>();
     for await (const { first, last } of storedBlocks(file, throwAlreadyCorrupt)) {
@@ -78,9 +76,9 @@ export async function recordTargets(
       const last = decodeUint64(key, 'a key of the log');
       addEntries(path, firstIndexes.get(last) ?? last, last, record);
     }
-    for await (const entry of segmentEntries(file, throwAlreadyCorruptAt)) {
-      newest = entry.file;
-      addEntries(entry.file, entry.index, entry.index, entry.record);
+    for await (const entry of store?.segmentEntries() ?? []) {
+      newest = entry.path;
+      addEntries(entry.path, entry.index, entry.index, entry.record);
     }
     for await (const { key, record } of file.database('stable', throwAlreadyCorrupt)) {
       const name = `"${utf8ToString(key)}"`;
@@ -88,6 +86,7 @@ export async function recordTargets(
     }
   } finally {
     await file.close();
+    await store?.close();
   }
   const firstUnconfirmed =
     newest === path ? Number.POSITIVE_INFINITY : await firstOfLastWrite(newest);
