@@ -43,12 +43,16 @@ async function withReader<T>(path: string, read: (file: PageReader) => Promise<T
   return read(file).finally(() => file.close());
 }
 
+function failOnCorruption(error: unknown): never {
+  throw error;
+}
+
 /** Locates the nodes of the free tree, the main tree or a named database, in key order. */
 function locate(path: string, name: string, kind: 'leaf' | 'branch'): Promise<Offsets[]> {
   return withReader(path, async (file) => {
     const { free, main, pageBytes } = file.meta;
     let tree = name === 'free' ? free : main;
-    for await (const page of file.pages(main, expect.unreachable)) {
+    for await (const page of file.pages(main, failOnCorruption)) {
       const entry = page.entries.find(({ key }) => decodeName(key) === name);
       tree = (entry && databaseOf(entry, page)) ?? tree;
     }
@@ -57,7 +61,7 @@ function locate(path: string, name: string, kind: 'leaf' | 'branch'): Promise<Of
       return { size: value - key.length - NODE_HEADER_BYTES, key: value - key.length, value };
     };
     const found: Offsets[] = [];
-    for await (const page of file.pages(tree, expect.unreachable)) {
+    for await (const page of file.pages(tree, failOnCorruption)) {
       if (page.entries.length > 0 !== (kind === 'leaf')) continue;
       found.push(...page.nodes.map((node) => offsetsOf(page, node)));
     }
