@@ -14,6 +14,7 @@ import { databaseOf, type Page, PageReader } from './page-reader.ts';
 
 const NODE_HEADER_BYTES = 8;
 const PAGE_TRANSACTION_OFFSET = 8;
+const PAGE_FREE_START_OFFSET = 20;
 const KEY = utf8('CurrentTerm');
 
 /** The file offsets of a node's fields. */
@@ -154,6 +155,17 @@ describe.each([
     [
       'database name',
       async (path) => flip(path, (await locate(path, 'main', 'leaf')).at(-1)?.key, 0),
+    ],
+    [
+      'number of stable keys',
+      async (path) => {
+        const [{ key = 0 } = {}] = await locate(path, 'stable', 'leaf');
+        const file = join(path, DATA_FILE);
+        const countAt = key - (key % (await pageBytesOf(file))) + PAGE_FREE_START_OFFSET;
+        const bytes = await readFile(file);
+        bytes.writeUInt16LE(bytes.readUInt16LE(countAt) - 2, countAt);
+        await writeFile(file, bytes);
+      },
     ],
     ['meta page', (path) => flip(path, 24, 0)],
     ['checksum', async (path) => flip(path, (await locate(path, 'stable', 'leaf'))[0]?.value, 16)],

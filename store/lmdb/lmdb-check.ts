@@ -73,8 +73,6 @@ class TreeChecker {
   async #checkTree(tree: Tree, visit: (entry: PageNode, page: Page) => void): Promise<void> {
     const found = { pages: 0, entries: 0 };
     const isFree = tree === this.#file.meta.free;
-    if (tree.flags !== (isFree ? INTEGER_KEYS : 0))
-      throw pageError(`a tree has invalid flags ${tree.flags}`);
     const compare = isFree ? compareTransactions : Buffer.compare;
     // No key is empty, and no transaction has the ID 0.
     let last: Uint8Array = new Uint8Array(isFree ? NUMBER_BYTES : 0);
@@ -137,9 +135,16 @@ class TreeChecker {
   }
 }
 
+/** The flags of a tree determine how LMDB compares its keys. */
+function checkFlags({ flags }: Tree, expected: number): void {
+  if (flags !== expected) throw pageError(`a tree has invalid flags ${flags}`);
+}
+
 /** Throws if the meta pages would make LMDB crash or roll back the last write. */
 function checkMetaPages(file: PageReader): void {
-  const { main, older, lastPage, pageBytes } = file.meta;
+  const { free, main, older, lastPage, pageBytes } = file.meta;
+  checkFlags(free, INTEGER_KEYS);
+  checkFlags(main, 0);
   file.checkBounds(lastPage - MAX_UNWRITTEN_PAGES, 1);
   // LMDB keeps the trees of both meta pages intact.
   const lastTransactionOf = ({ root }: Tree): number => {
@@ -150,19 +155,29 @@ function checkMetaPages(file: PageReader): void {
   throw pageError('the older meta page points to newer data');
 }
 
-/** Throws if a database name is corrupt. LMDB would silently create an empty database instead. */
-async function checkDatabaseNames(file: PageReader): Promise<void> {
-  const { main } = file.meta;
-  const names: string[] = [];
-  let keys = 0;
-  for await (const page of file.pages(main, rethrow)) {
-    keys += page.entries.length;
-    for (const entry of page.entries) {
-      const name = decodeName(entry.key);
-      if (databaseOf(entry, page) !== null || ROOT_KEYS.includes(name)) names.push(name);
-    }
+/** Returns the entries of a small tree. Throws if some are missing, which no checksum would show. */
+async function readAllEntries(file: PageReader, tree: Tree): Promise<[PageNode, Page][]> {
+  const found: [PageNode, Page][] = [];
+  for await (const page of file.pages(tree, rethrow)) {
+    for (const entry of page.entries) found.push([entry, page]);
   }
-  if (keys !== main.entries) throw pageError(`expected ${main.entries} root keys, got ${keys}`);
+  if (found.length === tree.entries) return found;
+  throw pageError(`a tree is corrupt: expected ${tree.entries} entries, got ${found.length}`);
+}
+
+/**
+ * Throws if a database name is corrupt, or a stable key has disappeared. LMDB would silently create
+ * an empty database, and the store would start without its vote or its list of segments.
+ */
+async function checkDatabases(file: PageReader): Promise<void> {
+  const names: string[] = [];
+  for (const [entry, page] of await readAllEntries(file, file.meta.main)) {
+    const name = decodeName(entry.key);
+    const tree = databaseOf(entry, page);
+    if (tree !== null || ROOT_KEYS.includes(name)) names.push(name);
+    if (tree !== null) checkFlags(tree, 0);
+    if (tree !== null && name === 'stable') await readAllEntries(file, tree);
+  }
   const isOurs = names.includes('format') && names.length === ROOT_KEYS.length;
   if (isOurs && `${names}` !== `${ROOT_KEYS}`)
     throw pageError(`expected root keys ${ROOT_KEYS}, got ${names}`);
@@ -186,11 +201,11 @@ async function explainFailure(
   }
 }
 
-/** Runs the part of {@link checkPages} that cannot be skipped: meta pages and database names. */
+/** Runs the part of {@link checkPages} that cannot be skipped. */
 export function checkMetadata(file: PageReader): Promise<void> {
   return explainFailure(file, CORRUPTION_ADVICE, async () => {
     checkMetaPages(file);
-    await checkDatabaseNames(file);
+    await checkDatabases(file);
   });
 }
 

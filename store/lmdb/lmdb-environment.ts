@@ -40,7 +40,8 @@ import { FILE_ENCODERS, type LMDBFile } from './lmdb-file.ts';
 const RESERVED_MAP_BYTES = 2 ** 30;
 
 const SKIPPED_CHECKS_WARNING =
-  'skipping the page checks of the store: take a backup, and then remove skipPageChecks';
+  'skipping the page checks of the store: use skipPageChecks for one start only ' +
+  '(see docs/operations/disaster-recovery.md#start-without-page-checks)';
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const;
 /**

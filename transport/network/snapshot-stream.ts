@@ -70,9 +70,9 @@ export function sendSnapshot(
  */
 export class IncomingSnapshot implements AsyncIterable<Uint8Array> {
   readonly #size: number;
-  /** Called after bytes were read. */
   /** True if a chunk may share its buffer with other received bytes. */
   readonly #mayShare: boolean;
+  /** Called after bytes were read. */
   readonly #onRead: () => void;
   readonly #chunks = new RingBuffer<Uint8Array>();
   #unreadBytes = 0;

@@ -22,6 +22,8 @@ export function needsReset(error: unknown): boolean {
 /** Appends reset instructions to a startup error caused by corrupt data. */
 export function withResetAdvice(error: unknown, data: string | undefined): unknown {
   if (!(error instanceof RaftError && needsReset(error))) return error;
+  // A failed page check has its own advice, which also covers a sole voter.
+  if (error.message.includes('skipPageChecks')) return error;
   const reset = data === undefined ? 'resetReplica()' : `"${QUORATE} reset ${data}"`;
   const advice = `With the other replicas running, use ${reset} to resync this replica from them`;
   return new RaftError(error.code, `${error.message}. ${advice}`, { cause: error });
