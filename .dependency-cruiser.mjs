@@ -5,7 +5,7 @@ const TEST = '\\.test\\.(ts|mjs)$';
 const HELPERS = '^internal/';
 const CODEC = '^internal/codec/';
 const LIBRARY = '^(raft|transport|store|snapshot|observer)/';
-const ROOT_ENTRY_POINTS = '^(index|typed|browser)\\.ts$';
+const ROOT_ENTRY_POINTS = '^(index|typed|worker|browser)\\.ts$';
 const SHIPPED = [HELPERS, LIBRARY, ROOT_ENTRY_POINTS, '^(addons|testing)/'];
 const PACKAGES = '^node_modules/';
 
@@ -13,7 +13,7 @@ const PACKAGES = '^node_modules/';
 const RAFT_API = '(raft|access|internal|bootstrap|read-configuration|recover-cluster)\\.ts$';
 /** The types, errors and ports that all layers share. */
 const RAFT_BASE = `^raft/(?!core/|runtime/|${RAFT_API})`;
-const SNAPSHOT_THREAD = '^snapshot/worker/thread-main\\.ts$';
+const SNAPSHOT_THREAD = '^snapshot/worker/(thread-main|fsm-host)\\.ts$';
 
 /** Code that runs in browsers and in the simulator. */
 const PLATFORM_NEUTRAL = [
@@ -60,8 +60,8 @@ const layers = [
   layer('store', '^store/(?!indexeddb/)', [RAFT_BASE]),
   // A browser keeps its snapshots in the same database as its log.
   layer('indexeddb', '^store/indexeddb/', [RAFT_BASE, '^(store|snapshot)/']),
-  layer('snapshot', '^snapshot/(?!worker/thread-main)', [RAFT_BASE]),
-  // A snapshot thread drives its FSM with the same code as a node.
+  layer('snapshot', '^snapshot/(?!worker/(thread-main|fsm-host))', [RAFT_BASE]),
+  // A worker thread drives its FSM with the same code as a node.
   layer('snapshot-thread', SNAPSHOT_THREAD, [RAFT_BASE, '^raft/runtime/', '^snapshot/']),
   layer('observer', '^observer/', [RAFT_BASE]),
   // browser.ts also stands in for quorate/gossip.

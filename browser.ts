@@ -76,6 +76,8 @@ export const withSnapshotWorker = needsNode(
   'snapshots without worker threads',
 );
 
+export const newWorkerFSM = needsNode('newWorkerFSM', 'an FSM on the same thread as its node');
+
 export const createGossip = needsNode('createGossip', 'a static list of server addresses');
 
 export const newLogger = needsNode('newLogger', "the 'logLevel' and 'logOutput' config options");

@@ -63,6 +63,8 @@ export type RaftErrorCode =
   | 'ERR_FROZEN_TIMESTAMP'
   | 'ERR_FSM_APPLY'
   | 'ERR_FSM_RESTORE'
+  | 'ERR_FSM_WORKER'
+  | 'ERR_NOT_CLONEABLE'
   | 'ERR_MALFORMED_COMMAND'
   // Snapshots and restores
   | 'ERR_ABORTED_BY_RESTORE'

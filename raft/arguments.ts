@@ -22,7 +22,7 @@ import {
 } from './configuration.ts';
 import { DURABLE_METHODS, isDurableStorage } from './ports/durable-fsm.ts';
 import { LOG_FIELDS, type Log } from './ports/log.ts';
-import { assertNoSnapshotBuilder } from './ports/snapshot-builder.ts';
+import { assertNoWorkerThread } from './ports/snapshot-builder.ts';
 
 /** Creates the error for a custom store that returned an invalid result. */
 export function invalidStoreResult(call: string, expected: string, result: unknown): RaftError {
@@ -128,7 +128,7 @@ export function checkComponents(
     const isOnDisk = methods === stateMachine && isDurableStorage(component);
     checkMethods(name, component, isOnDisk ? DURABLE_METHODS : methods);
     if (methods === stateMachine) checkOptionalMethods(name, component);
-    if (name === 'machine') assertNoSnapshotBuilder(name, component);
+    if (name === 'machine') assertNoWorkerThread(name, component);
   }
   for (const [name, methods] of Object.entries(SYNC_METHODS)) {
     checkSyncMethods(name, Reflect.get(components, name), methods);

@@ -45,7 +45,7 @@ export { checkResponses, SHARES_ENTRIES } from './ports/fsm.ts';
 export { copyLog, isCommitTracking, isLogType } from './ports/log.ts';
 export { probeRequest } from './ports/messages.ts';
 export { isReadableSnapshotSink, newestSnapshot } from './ports/snapshot.ts';
-export { assertNoSnapshotBuilder } from './ports/snapshot-builder.ts';
+export { assertNoWorkerThread } from './ports/snapshot-builder.ts';
 export {
   CLUSTER_ID_LENGTH,
   DATABASES as DATABASES_RECORD,

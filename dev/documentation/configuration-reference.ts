@@ -66,9 +66,9 @@ const SECTIONS: readonly Section[] = [
   },
   {
     title: 'Snapshot worker',
-    subpath: './snapshot/worker',
+    subpath: './worker',
     type: 'SnapshotWorkerOptions',
-    usage: 'Pass it to `withSnapshotWorker()`.',
+    usage: 'Pass it to `withSnapshotWorker()` or `newWorkerFSM()`.',
   },
   {
     title: 'Logging',

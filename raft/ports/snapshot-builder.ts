@@ -1,6 +1,7 @@
 import { invalidArgument } from '../../internal/checks.ts';
 import type { ReleasableReader } from '../../internal/releasable-reader.ts';
 import type { FSM } from './fsm.ts';
+import { fsmThreadOf } from './fsm-thread.ts';
 import type { Log } from './log.ts';
 import type { SnapshotMeta, SnapshotSink } from './snapshot.ts';
 
@@ -74,8 +75,14 @@ export function snapshotBuilderOf(fsm: unknown): SnapshotBuilder | null {
   return builders.get(Object(fsm)) ?? null;
 }
 
-/** Throws if `machine`, which is about to be wrapped in another FSM, has a builder. */
-export function assertNoSnapshotBuilder(name: string, machine: unknown): void {
+/** Throws if `machine`, which is about to be wrapped in another FSM, uses a worker thread. */
+export function assertNoWorkerThread(name: string, machine: unknown): void {
+  if (fsmThreadOf(machine) !== null) {
+    throw invalidArgument(
+      `${name} was created by newWorkerFSM(), whose result must be passed directly to newRaft(). ` +
+        'Typed state machines and replicas cannot run in a worker thread',
+    );
+  }
   if (snapshotBuilderOf(machine) === null) return;
   throw invalidArgument(
     `${name} was created by withSnapshotWorker(), whose result must be passed directly to ` +

@@ -15,6 +15,7 @@ import { failureOf } from '../failure.ts';
 import type { RaftNode } from '../node.ts';
 import type { NodeFailure } from '../node-status.ts';
 import type { ObservationData } from '../observation.ts';
+import { fsmThreadOf } from '../ports/fsm-thread.ts';
 import { sharedConsumer, supportsClose } from '../ports/transport.ts';
 import { RaftState } from '../state.ts';
 import { FsmLoop } from './fsm/fsm-loop.ts';
@@ -177,6 +178,7 @@ export class NodeRunner implements NodeContext {
     });
     const runner = new NodeRunner(userDependencies, started, owner);
     runner.#startLoops();
+    fsmThreadOf(userDependencies.fsm)?.onFailure(runner.fail);
     if (userDependencies.config.restoreCommittedLogs === true) await runner.#awaitReplay();
     return runner;
   }
@@ -431,6 +433,14 @@ export class NodeRunner implements NodeContext {
       ['a snapshot transfer', this.#snapshotSender.idle()],
       ['the copy of a backup', this.restores.idle()],
     ]);
+    const thread = fsmThreadOf(fsm);
+    if (thread !== null) {
+      const users = Promise.allSettled(['the FSM', 'a snapshot'].map((name) => tasks.get(name)));
+      tasks.set(
+        "the FSM's thread",
+        users.then(() => thread.close()),
+      );
+    }
     this.#runGuarded(() => this.pendingReplies.failAll(reason));
     this.inFlight.failAll(reason);
     if (failureWrite !== undefined) tasks.set('the failure record write', failureWrite);

@@ -4,7 +4,7 @@ import { asError } from '../../raft/errors.ts';
 import { isDurableStorage } from '../../raft/ports/durable-fsm.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 
-/** Everything needed to create identical FSMs in both threads. */
+/** Everything needed to create an FSM, in any thread. */
 export interface FSMModule {
   readonly url: string;
   /** The factory's argument as JSON, or `undefined` if it has none. */
@@ -49,7 +49,7 @@ export async function importFactory<T extends FSM>({
     const fsm: T = await factory(argumentJSON === undefined ? undefined : JSON.parse(argumentJSON));
     if (isDurableStorage(fsm)) {
       throw invalidArgument(
-        'the factory returned a DurableFSM, but a snapshot worker can only rebuild in-memory state',
+        'the factory returned a DurableFSM, which cannot be used with a worker thread',
       );
     }
     checkComponents({ fsm });

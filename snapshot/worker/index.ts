@@ -1,8 +1,9 @@
 /**
  * Builds the snapshots of an in-memory FSM in a worker thread, so that encoding a large state does
- * not block the event loop. See {@link withSnapshotWorker}.
+ * not block the event loop. See {@link withSnapshotWorker}, which `quorate/worker` also exports.
  *
  * @packageDocumentation
  */
 
-export { type SnapshotWorkerOptions, withSnapshotWorker } from './with-snapshot-worker.ts';
+export type { SnapshotWorkerOptions } from './arguments.ts';
+export { withSnapshotWorker } from './with-snapshot-worker.ts';

@@ -1,11 +1,14 @@
-/** The messages between the main thread and a snapshot thread. */
+/** The messages between the main thread and a worker thread. */
 import type { MessagePort } from 'node:worker_threads';
 import { assert } from '../../internal/assert.ts';
+import type { RaftError } from '../../internal/raft-error.ts';
 import { sharedTimestamp, Timestamp } from '../../internal/time/timestamp.ts';
+import { wrapError } from '../../raft/errors.ts';
 import { isLogType, type Log } from '../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import type { ReplayConfig } from '../../raft/ports/snapshot-builder.ts';
 import type { StateFile } from '../file/state-file.ts';
+import type { EncodedValue } from './cloned-values.ts';
 import type { FSMModule } from './fsm-module.ts';
 
 /** The size and checksum of a snapshot's data. */
@@ -25,11 +28,38 @@ export interface ThreadTasks {
   load(module: FSMModule): Promise<void>;
   build(task: BuildTask): Promise<FileSummary | OutputFailure>;
   releaseMemory(input: null): Promise<void>;
+  /** One function serves all requests, because piscina can reorder the first calls of different ones. */
+  host(request: HostRequest): Promise<HostResponse>;
+}
+
+/** A request to the thread of a worker FSM. Each `port` carries {@link StreamRequest}s. */
+export type HostRequest =
+  | { readonly kind: 'start'; readonly module: FSMModule; readonly output: MessagePort }
+  | { readonly kind: 'apply' | 'applyBatch'; readonly entries: Uint8Array }
+  | { readonly kind: 'call'; readonly name: string; readonly parameters: EncodedValue }
+  | { readonly kind: 'snapshot' | 'release'; readonly snapshotID: number }
+  | {
+      readonly kind: 'persist';
+      readonly snapshotID: number;
+      readonly sinkID: string;
+      readonly port: MessagePort;
+    }
+  | { readonly kind: 'restore' | 'checkRestore'; readonly port: MessagePort }
+  | { readonly kind: 'close' };
+
+/** The outcome of a {@link HostRequest}. `index` identifies the entry on which `apply` failed. */
+export type HostResponse =
+  | { readonly results: readonly EncodedValue[] }
+  | { readonly error: EncodedValue; readonly index?: number };
+
+/** Creates the error for a value that cannot cross to the main thread. */
+export function notCloneableError(what: string, cause: unknown): RaftError {
+  return wrapError('ERR_NOT_CLONEABLE', `${what} cannot be cloned`, cause);
 }
 
 /** One snapshot build. */
 export interface BuildTask {
-  /** Carries {@link BuildRequest}s. The main thread closes it to cancel the build. */
+  /** Carries {@link StreamRequest}s. The main thread closes it to cancel the build. */
   readonly port: MessagePort;
   readonly base: {
     readonly meta: Pick<SnapshotMeta, 'id' | 'index' | 'term' | 'size'>;
@@ -43,16 +73,17 @@ export interface BuildTask {
 }
 
 /**
- * A request from the snapshot worker to the main thread, which responds in order. The worker thread
+ * A request from a worker thread to the main thread, which responds in order. The worker thread
  * awaits each response before the next request, which provides backpressure in both directions.
  */
-export type BuildRequest =
-  | { readonly kind: 'readBase' }
-  | { readonly kind: 'readEntries' }
+export type StreamRequest =
+  | { readonly kind: 'read' | 'readEntries' | 'closeSink' }
   | { readonly kind: 'write'; readonly chunk: Uint8Array };
 
-/** The next bytes of a read. `null` marks the end of the data, or acknowledges a write. */
-export type BuildResponse = Uint8Array<ArrayBuffer> | null;
+/** The next bytes of a read. `null` marks the end of the data, or acknowledges another request. */
+export type StreamResponse =
+  | { readonly bytes: Uint8Array<ArrayBuffer> | null }
+  | { readonly error: EncodedValue };
 
 /** Byte offsets in the header that precedes the data and extensions of a packed entry. */
 const INDEX = 0;

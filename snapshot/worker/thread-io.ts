@@ -1,4 +1,4 @@
-/** The input and output of a build, as seen from the worker thread. */
+/** The input and output of a task, as seen from the worker thread. */
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
@@ -6,24 +6,26 @@ import { Crc64 } from '../../internal/checksum/crc64.ts';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { assertBytes } from '../../internal/validators.ts';
+import { ErrRaftShutdown, hasCode } from '../../raft/errors.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import { CHUNK_BYTES } from '../file/file-snapshot-reader.ts';
+import { decodeValue } from './cloned-values.ts';
 import {
-  type BuildRequest,
-  type BuildResponse,
   type FileSummary,
+  type StreamRequest,
+  type StreamResponse,
   unpackEntries,
 } from './protocol.ts';
 
-/** Sends requests to the main thread. */
-export class MainThreadClient {
+/** Reads and writes the streams of a `StreamServer` on the main thread. */
+export class StreamClient {
   readonly #port: MessagePort;
-  readonly #pending: Deferred<BuildResponse>[] = [];
+  readonly #pending: Deferred<StreamResponse>[] = [];
   readonly #controller = new AbortController();
 
   constructor(port: MessagePort) {
     this.#port = port;
-    port.on('message', (response: BuildResponse) => this.#pending.shift()?.resolve(response));
+    port.on('message', (response: StreamResponse) => this.#pending.shift()?.resolve(response));
     port.on('close', () => {
       const reason = new RaftError('ERR_SNAPSHOT_CANCELLED', 'the snapshot was cancelled');
       this.#controller.abort(reason);
@@ -31,13 +33,13 @@ export class MainThreadClient {
     });
   }
 
-  /** Aborted when the main thread cancels the build. */
+  /** Aborted when the main thread stops serving the task. */
   get signal(): AbortSignal {
     return this.#controller.signal;
   }
 
-  readBase(): AsyncIterable<Uint8Array> {
-    return this.#readAll({ kind: 'readBase' });
+  read(): AsyncIterable<Uint8Array> {
+    return this.#readAll({ kind: 'read' });
   }
 
   async *readEntries(): AsyncGenerator<Log[]> {
@@ -49,7 +51,11 @@ export class MainThreadClient {
     await this.#request({ kind: 'write', chunk: copy }, [copy.buffer]);
   }
 
-  async *#readAll(request: BuildRequest): AsyncGenerator<Uint8Array> {
+  async closeSink(): Promise<void> {
+    await this.#request({ kind: 'closeSink' });
+  }
+
+  async *#readAll(request: StreamRequest): AsyncGenerator<Uint8Array> {
     for (;;) {
       const bytes = await this.#request(request);
       if (bytes === null) return;
@@ -57,32 +63,96 @@ export class MainThreadClient {
     }
   }
 
-  #request(request: BuildRequest, transferList: ArrayBuffer[] = []): Promise<BuildResponse> {
+  async #request(
+    request: StreamRequest,
+    transferList: ArrayBuffer[] = [],
+  ): Promise<Uint8Array | null> {
     this.signal.throwIfAborted();
-    const response = newDeferred<BuildResponse>();
-    this.#pending.push(response);
+    const pending = newDeferred<StreamResponse>();
+    this.#pending.push(pending);
     this.#port.postMessage(request, transferList);
-    return response.promise;
+    const response = await pending.promise;
+    if ('bytes' in response) return response.bytes;
+    const error = decodeValue(response.error);
+    // The FSM may compare the error with this thread's sentinel.
+    throw hasCode(error, 'ERR_RAFT_SHUTDOWN') ? ErrRaftShutdown : error;
+  }
+}
+
+/** Collects an FSM's writes into chunks, because each write to another thread is a round trip. */
+export class BufferedWriter {
+  readonly #writeChunk: (chunk: Uint8Array) => Promise<void>;
+  readonly #buffer = new Uint8Array(CHUNK_BYTES);
+  #bufferedBytes = 0;
+  #isWritingChunk = false;
+  /** Orders writes that the FSM does not await. After one write fails, all later ones fail. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  /** @param writeChunk must not use the chunk after its promise has settled */
+  constructor(writeChunk: (chunk: Uint8Array) => Promise<void>) {
+    this.#writeChunk = writeChunk;
+  }
+
+  write(chunk: Uint8Array): Promise<number> {
+    return this.#enqueue(() => this.#append(assertBytes('chunk', chunk)));
+  }
+
+  /** Passes on the data of all earlier writes. */
+  flush(): Promise<void> {
+    return this.#enqueue(() => this.#flush());
+  }
+
+  /** Flushes in the background, unless that would only split the chunks of a busy writer. */
+  flushIfIdle(): void {
+    // The next write reports the error.
+    if (!this.#isWritingChunk) this.flush().catch(() => {});
+  }
+
+  /** Resolves once all earlier writes have succeeded or failed. */
+  async settled(): Promise<void> {
+    await this.#last.catch(() => {});
+  }
+
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(work);
+    this.#last = result;
+    return result;
+  }
+
+  async #append(chunk: Uint8Array): Promise<number> {
+    for (let offset = 0; offset < chunk.length; ) {
+      const part = chunk.subarray(offset, offset + CHUNK_BYTES - this.#bufferedBytes);
+      this.#buffer.set(part, this.#bufferedBytes);
+      this.#bufferedBytes += part.length;
+      offset += part.length;
+      if (this.#bufferedBytes === CHUNK_BYTES) await this.#flush();
+    }
+    return chunk.length;
+  }
+
+  async #flush(): Promise<void> {
+    if (this.#bufferedBytes === 0) return;
+    this.#isWritingChunk = true;
+    await this.#writeChunk(this.#buffer.subarray(0, this.#bufferedBytes));
+    this.#isWritingChunk = false;
+    this.#bufferedBytes = 0;
   }
 }
 
 /**
- * Collects the FSM's writes into chunks, and writes those to the snapshot file or to the main
- * thread. File writes are synchronous, to keep libuv's thread pool free for the log store.
+ * Writes the snapshot of a build to its file, or to the main thread. File writes are synchronous, to
+ * keep libuv's thread pool free for the log store.
  */
 export class BuildOutput {
   readonly #id: string;
-  readonly #main: MainThreadClient;
+  readonly #main: StreamClient;
   readonly #path: string | null;
   #fd: number | null = null;
   readonly #checksum = new Crc64();
-  readonly #buffer = new Uint8Array(CHUNK_BYTES);
-  #bufferedBytes = 0;
+  readonly #writer = new BufferedWriter((chunk) => this.#writeChunk(chunk));
   #sizeBytes = 0;
-  /** Orders writes that the FSM does not await. After one write fails, all later ones fail. */
-  #lastWrite = Promise.resolve(0);
 
-  constructor(id: string, path: string | null, main: MainThreadClient) {
+  constructor(id: string, path: string | null, main: StreamClient) {
     this.#id = id;
     this.#main = main;
     this.#path = path;
@@ -99,13 +169,12 @@ export class BuildOutput {
   }
 
   write(chunk: Uint8Array): Promise<number> {
-    this.#lastWrite = this.#lastWrite.then(() => this.#append(assertBytes('chunk', chunk)));
-    return this.#lastWrite;
+    return this.#writer.write(chunk);
   }
 
   /** Flushes and syncs the data. All writes must have completed. */
   async finish(): Promise<FileSummary> {
-    if (this.#bufferedBytes > 0) await this.#flush();
+    await this.#writer.flush();
     if (this.#fd !== null) fsyncSync(this.#fd);
     return { sizeBytes: this.#sizeBytes, crc: this.#checksum.digest() };
   }
@@ -115,26 +184,13 @@ export class BuildOutput {
    * immediately, so a late write could reach another file.
    */
   async close(): Promise<void> {
-    await this.#lastWrite.catch(() => {});
+    await this.#writer.settled();
     if (this.#fd !== null) closeSync(this.#fd);
   }
 
-  async #append(chunk: Uint8Array): Promise<number> {
-    for (let offset = 0; offset < chunk.length; ) {
-      const part = chunk.subarray(offset, offset + CHUNK_BYTES - this.#bufferedBytes);
-      this.#buffer.set(part, this.#bufferedBytes);
-      this.#bufferedBytes += part.length;
-      offset += part.length;
-      if (this.#bufferedBytes === CHUNK_BYTES) await this.#flush();
-    }
-    return chunk.length;
-  }
-
-  async #flush(): Promise<void> {
-    const chunk = this.#buffer.subarray(0, this.#bufferedBytes);
+  async #writeChunk(chunk: Uint8Array): Promise<void> {
     this.#checksum.update(chunk);
     this.#sizeBytes += chunk.length;
-    this.#bufferedBytes = 0;
     if (this.#fd === null) return this.#main.write(chunk);
     writeFileSync(this.#fd, chunk);
     // Yield to the event loop, so that a cancellation can arrive.

@@ -1,4 +1,4 @@
-/** The entry point of snapshot threads. piscina calls the exported functions by name. */
+/** The entry point of all worker threads. piscina calls the exported functions by name. */
 import { getPriority, setPriority } from 'node:os';
 import { platform } from 'node:process';
 import { Readable } from 'node:stream';
@@ -13,9 +13,12 @@ import { MemorySink, persistFSM } from '../../raft/runtime/snapshot/persist.ts';
 import type { RestorableSnapshot } from '../../raft/runtime/snapshot/restore-fsm.ts';
 import { checksumOf, FileSnapshotReader } from '../file/file-snapshot-reader.ts';
 import type { StateFile } from '../file/state-file.ts';
+import { encodeValue } from './cloned-values.ts';
+import { FSMHost } from './fsm-host.ts';
 import { importFactory } from './fsm-module.ts';
+import { forwardOutput } from './printed-output.ts';
 import type { ThreadTasks } from './protocol.ts';
-import { BuildOutput, MainThreadClient } from './thread-io.ts';
+import { BuildOutput, StreamClient } from './thread-io.ts';
 
 const NICE_INCREMENT = 10;
 const MAX_NICE = 19;
@@ -23,6 +26,22 @@ const MAX_NICE = 19;
 let createFSM: (() => Promise<FSM>) | undefined;
 /** A snapshot of an FSM that has applied nothing; see {@link initialBase}. */
 let initialState: Promise<MemorySink> | undefined;
+let fsmHost: FSMHost | undefined;
+
+export const host: ThreadTasks['host'] = async (request) => {
+  try {
+    if (request.kind !== 'start') {
+      assert(fsmHost !== undefined, 'the FSM is created before its first request');
+      return await fsmHost.handle(request);
+    }
+    forwardOutput(request.output);
+    const fsm = await (await importFactory(request.module))();
+    fsmHost = new FSMHost(fsm);
+    return { results: [typeof fsm.checkRestore === 'function'] };
+  } catch (thrown) {
+    return { error: encodeValue(asError(thrown)) };
+  }
+};
 
 export const checksum: ThreadTasks['checksum'] = async (path) => {
   const file = await nodeFileSystem.open(path);
@@ -47,7 +66,7 @@ export const load: ThreadTasks['load'] = async (module) => {
 
 export const build: ThreadTasks['build'] = async (task) => {
   assert(createFSM !== undefined, 'the FSM module is loaded before the first build');
-  const main = new MainThreadClient(task.port);
+  const main = new StreamClient(task.port);
   const sink = new BuildOutput(task.sinkID, task.outputPath, main);
   try {
     await storeOperation(() => sink.open());
@@ -56,7 +75,7 @@ export const build: ThreadTasks['build'] = async (task) => {
     const fsm = await createFSM();
     const stored = task.base && {
       meta: task.base.meta,
-      reader: task.base.file === null ? main.readBase() : await openStateFile(task.base.file),
+      reader: task.base.file === null ? main.read() : await openStateFile(task.base.file),
     };
     const base = stored ?? initial;
     const entries = main.readEntries();

@@ -2,6 +2,7 @@ import { createRequire } from 'node:module';
 import process from 'node:process';
 import type { Transferable } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
+import { newDeferred } from '../../internal/deferred.ts';
 import { asError } from '../../raft/errors.ts';
 import type { FileSummary, ThreadTasks } from './protocol.ts';
 
@@ -25,10 +26,13 @@ interface ThreadOptions {
  * module again, possibly after a deployment has changed it. piscina also raises an uncaught error
  * if it cannot start a replacement. An idle thread does not keep the process alive.
  */
-export class SnapshotThread {
+export class WorkerThread {
   readonly #pool: Piscina;
   #failure: Error | null = null;
   #terminated: Promise<void> | null = null;
+  readonly #stopped = newDeferred<Error>();
+  /** Resolves with {@link WorkerThread.failure} once the thread has stopped. Never rejects. */
+  readonly stopped = this.#stopped.promise;
 
   private constructor(pool: Piscina) {
     this.#pool = pool;
@@ -44,7 +48,7 @@ export class SnapshotThread {
   }
 
   /** Rejects if the runtime cannot create a thread. */
-  static async start({ concurrentTasks, maxHeapMiB }: ThreadOptions): Promise<SnapshotThread> {
+  static async start({ concurrentTasks, maxHeapMiB }: ThreadOptions): Promise<WorkerThread> {
     // Import lazily. In a bundle, a static import would fail before `assertNotBundled` could report
     // a clear error.
     const { Piscina } = await import('piscina');
@@ -59,14 +63,13 @@ export class SnapshotThread {
       atomics: 'disabled',
       // A thread inherits the process's flags, and cannot load a file under `--input-type`.
       ...(hasInputType && { execArgv: [] }),
-      ...(maxHeapMiB !== undefined && {
-        resourceLimits: {
-          maxOldGenerationSizeMb: maxHeapMiB,
-          maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB,
-        },
-      }),
+      recordTiming: false,
+      resourceLimits: {
+        maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB,
+        ...(maxHeapMiB !== undefined && { maxOldGenerationSizeMb: maxHeapMiB }),
+      },
     });
-    return new SnapshotThread(pool);
+    return new WorkerThread(pool);
   }
 
   /** The reason why the thread stopped, or `null` while it is running. */
@@ -90,13 +93,15 @@ export class SnapshotThread {
   /** Stops the thread, even in the middle of synchronous code. Never rejects. */
   terminate(reason = new Error('the worker thread was terminated')): Promise<void> {
     this.#failure ??= reason;
-    this.#terminated ??= this.#pool.destroy();
+    this.#terminated ??= this.#pool
+      .destroy()
+      .then(() => this.#stopped.resolve(this.#failure ?? reason));
     return this.#terminated;
   }
 }
 
 /** The thread that verifies snapshot files. It exists only while checksums are being computed. */
-let checksumThread: Promise<SnapshotThread> | null = null;
+let checksumThread: Promise<WorkerThread> | null = null;
 let runningChecksums = 0;
 
 /**
@@ -104,9 +109,9 @@ let runningChecksums = 0;
  * and builds have their own threads, so one Raft group never waits for another's snapshot.
  */
 export async function checksumInThread(path: string): Promise<FileSummary> {
-  checksumThread ??= SnapshotThread.start({ concurrentTasks: Number.MAX_SAFE_INTEGER });
+  checksumThread ??= WorkerThread.start({ concurrentTasks: Number.MAX_SAFE_INTEGER });
   runningChecksums += 1;
-  let thread: SnapshotThread | undefined;
+  let thread: WorkerThread | undefined;
   try {
     thread = await checksumThread;
     return await thread.run('checksum', path);

@@ -1,34 +1,16 @@
-import { isAbsolute } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { types } from 'node:util';
-import { assertOptions, describe, throwInvalid } from '../../internal/checks.ts';
-import { assertNotBundled } from '../../internal/files/platform.ts';
 import { forwardTo } from '../../internal/forward-to.ts';
-import { isPlainObject } from '../../internal/type-guards.ts';
-import { integerInRange, optional } from '../../internal/validators.ts';
 import { performStep, wrapError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { setSnapshotBuilder } from '../../raft/ports/snapshot-builder.ts';
 import { watchSnapshotCalls } from '../../raft/ports/unisolated-snapshots.ts';
+import { parseWorkerArguments, type SnapshotWorkerOptions } from './arguments.ts';
 import { importFactory } from './fsm-module.ts';
-import { SnapshotThread } from './thread.ts';
+import { WorkerThread } from './thread.ts';
 import { FSM_METHODS, WorkerBuilder } from './worker-builder.ts';
 
-const MIN_HEAP_MIB = 16;
-
-/** Options for the thread that {@link withSnapshotWorker} starts. */
-export interface SnapshotWorkerOptions {
-  /**
-   * The thread's heap limit in MiB, 16 or more. A thread that exceeds it is terminated, and the node
-   * takes its snapshots on the main thread until it restarts. Buffers do not count towards the
-   * limit, and a single allocation far beyond it can abort the whole process. Node's
-   * `--max-old-space-size` flag overrides this option. Default: Node's limit for worker threads.
-   */
-  readonly maxHeapMiB?: number;
-}
-
 /** Terminates the thread of an FSM that no node shuts down, for example because `newRaft` failed. */
-const unusedThreads = new FinalizationRegistry<SnapshotThread>((thread) => void thread.terminate());
+const unusedThreads = new FinalizationRegistry<WorkerThread>((thread) => void thread.terminate());
 
 /**
  * Creates an FSM whose snapshots are built in a worker thread. Pass the result directly to
@@ -57,7 +39,7 @@ const unusedThreads = new FinalizationRegistry<SnapshotThread>((thread) => void 
  * @example
  * ```ts
  * import type { FSM } from 'quorate';
- * import { withSnapshotWorker } from 'quorate/snapshot/worker';
+ * import { withSnapshotWorker } from 'quorate/worker';
  *
  * // inventory.js: export default (options) => new Inventory(options);
  * function createInventory(): Promise<FSM> {
@@ -70,11 +52,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
   argument?: unknown,
   options: SnapshotWorkerOptions = {},
 ): Promise<T> {
-  const source = { url: moduleURL(module), argumentJSON: toLosslessJSON(argument) };
-  const given = assertOptions('options', options, ['maxHeapMiB']);
-  const maxHeapMiB = optional(integerInRange(MIN_HEAP_MIB))('maxHeapMiB', given.maxHeapMiB);
-  assertNotBundled();
-
+  const { source, maxHeapMiB } = parseWorkerArguments(module, argument, options);
   const failure = `failed to create an FSM from ${source.url}`;
   const fsm = await performStep('ERR_SNAPSHOT_WORKER', failure, async () => {
     const createFSM = await importFactory<T>(source);
@@ -83,7 +61,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
     return live;
   });
   const thread = await performStep('ERR_SNAPSHOT_WORKER', 'failed to start a worker thread', () =>
-    SnapshotThread.start({ concurrentTasks: 1, maxHeapMiB }),
+    WorkerThread.start({ concurrentTasks: 1, maxHeapMiB }),
   );
   try {
     await thread.run('load', source);
@@ -109,36 +87,4 @@ function asModifiable<T extends FSM>(fsm: T): T {
     Reflect.get(forwarder, name),
   ]);
   return Object.setPrototypeOf(Object.fromEntries(methods), forwarder);
-}
-
-function moduleURL(module: unknown): string {
-  const location: unknown = typeof module === 'string' ? module : Object(module).href;
-  if (typeof location === 'string') {
-    if (isAbsolute(location)) return pathToFileURL(location).href;
-    if (URL.canParse(location)) return location;
-  }
-  const expected = "an absolute path or a URL, such as new URL('./fsm.js', import.meta.url)";
-  return throwInvalid('module', expected, module);
-}
-
-/** Like `JSON.stringify`, but rejects values that it would silently drop or convert. */
-function toLosslessJSON(argument: unknown): string | undefined {
-  function check(this: Record<string, unknown>, key: string): unknown {
-    const value = this[key];
-    const isJSON =
-      value === null ||
-      typeof value === 'string' ||
-      typeof value === 'boolean' ||
-      Number.isFinite(value) ||
-      Array.isArray(value) ||
-      isPlainObject(value);
-    if (isJSON || (value === undefined && !Array.isArray(this))) return value;
-    const found = typeof value === 'object' ? 'a class instance' : describe(value);
-    throw new Error(key === '' ? `got ${found}` : `property "${key}" is ${found}`);
-  }
-  try {
-    return JSON.stringify(argument, check);
-  } catch (error) {
-    throw wrapError('ERR_INVALID_ARGUMENT', 'the factory argument must be a JSON value', error);
-  }
 }

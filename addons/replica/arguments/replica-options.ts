@@ -23,7 +23,7 @@ import {
   type Validator,
 } from '../../../internal/validators.ts';
 import {
-  assertNoSnapshotBuilder,
+  assertNoWorkerThread,
   assertServerName,
   checkComponents,
   DURABLE_METHODS,
@@ -110,7 +110,7 @@ function checkSpelling(name: string, machine: object): void {
 
 const readMachine: Validator<AnyMachine> = (name, given) => {
   if (typeof given === 'function') throwInvalid(name, 'an object, such as replicatedMap()', given);
-  assertNoSnapshotBuilder(name, given);
+  assertNoWorkerThread(name, given);
   const value = machineOf(given);
   checkMethods(
     name,

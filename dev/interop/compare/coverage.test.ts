@@ -37,7 +37,15 @@ function documentedFiles(): string[] {
       (file) => `${directory}/${file.replaceAll(sep, '/')}`,
     ),
   );
-  const files = ['README.md', 'SECURITY.md', 'index.ts', 'typed.ts', 'browser.ts', ...nested];
+  const files = [
+    'README.md',
+    'SECURITY.md',
+    'index.ts',
+    'typed.ts',
+    'worker.ts',
+    'browser.ts',
+    ...nested,
+  ];
   return files.filter((file) => /\.(md|ts)$/.test(file) && !IGNORED.test(file));
 }
 

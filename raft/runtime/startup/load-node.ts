@@ -2,6 +2,7 @@ import { invalidConfig } from '../../../internal/checks.ts';
 import { clockOf, loggerOf, randomOf } from '../../config.ts';
 import { formatServers } from '../../configuration.ts';
 import { NodeState } from '../../core/node-state.ts';
+import { fsmThreadOf } from '../../ports/fsm-thread.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
 import { assertNotWrapped, snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
 import { supportsPreVote } from '../../ports/transport.ts';
@@ -25,6 +26,8 @@ export interface LoadedNode {
 export async function loadNode(dependencies: NodeDependencies): Promise<LoadedNode> {
   const { config, trans } = dependencies;
   assertNotWrapped(dependencies.fsm);
+  const threadFailure = fsmThreadOf(dependencies.fsm)?.failure;
+  if (threadFailure) throw threadFailure;
   if (config.noSnapshotRestoreOnStart && snapshotBuilderOf(dependencies.fsm) !== null) {
     throw invalidConfig(
       'noSnapshotRestoreOnStart cannot be combined with withSnapshotWorker(): a snapshot worker ' +

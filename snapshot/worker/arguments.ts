@@ -1,0 +1,68 @@
+/** The parameters that `withSnapshotWorker` and `newWorkerFSM` share. */
+import { isAbsolute } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { assertOptions, describe, throwInvalid } from '../../internal/checks.ts';
+import { assertNotBundled } from '../../internal/files/platform.ts';
+import { isPlainObject } from '../../internal/type-guards.ts';
+import { integerInRange, optional } from '../../internal/validators.ts';
+import { wrapError } from '../../raft/errors.ts';
+import type { FSMModule } from './fsm-module.ts';
+
+const MIN_HEAP_MIB = 16;
+
+/** Options for the thread that `withSnapshotWorker` or `newWorkerFSM` starts. */
+export interface SnapshotWorkerOptions {
+  /**
+   * The thread's heap limit in MiB, 16 or more. A thread that exceeds it is terminated. With
+   * `withSnapshotWorker`, the node then takes its snapshots on the main thread until it restarts.
+   * With `newWorkerFSM`, the node stops. Buffers do not count towards the limit, and a single
+   * allocation far beyond it can abort the whole process. Node's `--max-old-space-size` flag
+   * overrides this option. Default: Node's limit for worker threads.
+   */
+  readonly maxHeapMiB?: number;
+}
+
+/** Throws `ERR_INVALID_ARGUMENT` for an invalid parameter, or `ERR_UNSUPPORTED_PLATFORM`. */
+export function parseWorkerArguments(
+  module: unknown,
+  argument: unknown,
+  options: unknown,
+): { readonly source: FSMModule; readonly maxHeapMiB: number | undefined } {
+  const source = { url: moduleURL(module), argumentJSON: toLosslessJSON(argument) };
+  const given = assertOptions('options', options, ['maxHeapMiB']);
+  const maxHeapMiB = optional(integerInRange(MIN_HEAP_MIB))('maxHeapMiB', given.maxHeapMiB);
+  assertNotBundled();
+  return { source, maxHeapMiB };
+}
+
+function moduleURL(module: unknown): string {
+  const location: unknown = typeof module === 'string' ? module : Object(module).href;
+  if (typeof location === 'string') {
+    if (isAbsolute(location)) return pathToFileURL(location).href;
+    if (URL.canParse(location)) return location;
+  }
+  const expected = "an absolute path or a URL, such as new URL('./fsm.js', import.meta.url)";
+  return throwInvalid('module', expected, module);
+}
+
+/** Like `JSON.stringify`, but rejects values that it would silently drop or convert. */
+function toLosslessJSON(argument: unknown): string | undefined {
+  function check(this: Record<string, unknown>, key: string): unknown {
+    const value = this[key];
+    const isJSON =
+      value === null ||
+      typeof value === 'string' ||
+      typeof value === 'boolean' ||
+      Number.isFinite(value) ||
+      Array.isArray(value) ||
+      isPlainObject(value);
+    if (isJSON || (value === undefined && !Array.isArray(this))) return value;
+    const found = typeof value === 'object' ? 'a class instance' : describe(value);
+    throw new Error(key === '' ? `got ${found}` : `property "${key}" is ${found}`);
+  }
+  try {
+    return JSON.stringify(argument, check);
+  } catch (error) {
+    throw wrapError('ERR_INVALID_ARGUMENT', 'the factory argument must be a JSON value', error);
+  }
+}

@@ -1,0 +1,56 @@
+import { describe, expect, it } from 'vitest';
+import { RaftError } from '../../internal/raft-error.ts';
+import { decodeValue, encodeValue } from './cloned-values.ts';
+
+const clone = (value: unknown) => Object(decodeValue(encodeValue(value)));
+
+class ConstraintError extends Error {
+  override readonly name = 'ConstraintError';
+  readonly code = 'E_CONSTRAINT';
+  readonly retry = (): void => {};
+}
+
+describe('a value that crosses to another thread', () => {
+  const error = new ConstraintError('not unique', { cause: new ConstraintError('in the index') });
+
+  it.each<[string, unknown, (copy: ReturnType<typeof clone>) => Error]>([
+    ['alone', error, (copy) => copy],
+    ['in an object', { rows: [{ error }] }, (copy) => copy.rows[0].error],
+    ['in a map', new Map([[1, error]]), (copy) => copy.get(1)],
+    ['in an AggregateError', new AggregateError([error]), (copy) => copy.errors[0]],
+  ])('keeps the properties of an error %s', (_where, value, find) => {
+    const copy = find(clone(value));
+    const { name, code, message, stack } = error;
+    expect(copy).toBeInstanceOf(Error);
+    expect(copy).toMatchObject({ name, code, message, stack });
+    expect(copy.cause).toMatchObject({ name, code, message: 'in the index' });
+    expect(Object.keys(copy).sort()).toEqual(['code', 'name']);
+  });
+
+  it('keeps an error whose cause cannot be cloned', () => {
+    expect(clone(new Error('failed', { cause: () => {} })).message).toBe('failed');
+  });
+
+  it('keeps the name of a DOMException, and the class of a RaftError', () => {
+    expect(clone(AbortSignal.abort().reason).name).toBe('AbortError');
+    expect(clone(new RaftError('ERR_SNAPSHOT', 'failed'))).toBeInstanceOf(RaftError);
+  });
+
+  it('gives each typed array a buffer of its own', () => {
+    const arrays = [Buffer.from('pooled'), Float64Array.of(1, 2).subarray(1), Uint8Array.of(3)];
+    const copies: typeof arrays = clone(arrays);
+    expect(copies).toStrictEqual(arrays);
+    expect(copies.map(({ buffer }) => buffer.byteLength)).toEqual([6, 8, 1]);
+  });
+
+  it('may contain cycles', () => {
+    const node: { next?: unknown } = {};
+    node.next = node;
+    const copy = clone(node);
+    expect(copy.next).toBe(copy);
+  });
+
+  it.each([() => {}, Symbol('x'), { nested: new WeakMap() }])('cannot be %o', (value) => {
+    expect(() => encodeValue(value)).toThrow(/clone/);
+  });
+});
