@@ -63,6 +63,7 @@ export {
 export { supportsClose } from './ports/transport.ts';
 export type { StateParts } from './runtime/fsm/barrier-reads.ts';
 export { compareSnapshots, type DataLoss } from './runtime/log/usable-log.ts';
+export { FSM_BLOCKED } from './runtime/metrics/blocking-log.ts';
 export { RaftState } from './state.ts';
 export { parseTimeout } from './timeout.ts';
 export type { BufferCheck } from './typed/buffer-check.ts';

@@ -29,7 +29,8 @@ class WorkClock {
   readonly monotonicMs = (): number => this.#nowMs;
 
   readonly afterIO = (resume: () => void): void => {
-    this.yieldsMs.push(this.#nowMs);
+    // One yield takes two turns.
+    if (this.yieldsMs.at(-1) !== this.#nowMs) this.yieldsMs.push(this.#nowMs);
     setImmediate(resume);
   };
 

@@ -1,3 +1,4 @@
+import type { BlockStopwatch } from './block-stopwatch.ts';
 import { type Clock, hasFakeTimers, systemClock } from './clock.ts';
 
 /** How long work may run before it yields, so that heartbeats and reads are not delayed. */
@@ -43,9 +44,11 @@ export class TimeSlices {
     this.#startMs = this.#clock.monotonicMs();
   }
 
-  /** Yields for one event loop turn and starts a new slice. Rejects if the work was cancelled. */
+  /** Lets timers and I/O run, and starts a new slice. Rejects if the work was cancelled. */
   async next(): Promise<void> {
-    await new Promise<void>((resume) => this.#clock.afterIO(resume));
+    const clock = this.#clock;
+    // The first call may resume in the current turn of the event loop, before any timer has run.
+    await new Promise<void>((resume) => clock.afterIO(() => clock.afterIO(resume)));
     this.#signal?.throwIfAborted();
     this.restart();
   }
@@ -67,6 +70,8 @@ export async function* timeSliced<T>(
 export class TimeSlicer {
   /** Set when a node starts, before it restores a snapshot. */
   clock: SliceClock;
+  /** Set by the node while it waits for a batch, to time the slices of that batch. */
+  batchStopwatch: BlockStopwatch | null = null;
   #shutdown = new AbortController();
 
   constructor(clock: SliceClock = systemClock) {

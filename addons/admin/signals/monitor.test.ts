@@ -39,11 +39,12 @@ async function startCluster(absent: readonly string[] = [], hasAdmin = true) {
     const [, trans] = newInmemTransport(id, { clock });
     const own = { localID: id, logger: log, clock, meter, random: seededRandom(id.charCodeAt(0)) };
     const config = { ...defaultConfig(), ...own };
-    const raft = await newRaft(config, new ListFSM(), store, store, newInmemSnapshotStore(), trans);
+    const fsm = new ListFSM();
+    const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), trans);
     if (hasAdmin) serveAdmin(raft);
     log.lines.length = 0; // Discard the warning that the CLI cannot reach this node.
     onTestFinished(() => raft.shutdown({ transferLeadership: false }));
-    return { id, raft, log, trans };
+    return { id, raft, fsm, log, trans };
   };
   const nodes = await Promise.all(['a', 'b', 'c'].map(start));
   const connect = (...ids: string[]): void => {
@@ -154,6 +155,22 @@ describe('state-change logging', () => {
     await clock.sleep(1000);
     expect(drainLog(leader.log).filter((line) => /blocked|no contact/.test(line))).toEqual([
       'warn the event loop was blocked for at least 3.0 s',
+    ]);
+  });
+
+  it('leaves a stall to the warning that names the state machine', async () => {
+    const { clock, leader } = await startCluster();
+    drainLog(leader.log);
+    leader.fsm.onApply = () => {
+      clock.aheadMs += 3000;
+    };
+    await leader.raft.apply(Uint8Array.of(1), 0);
+    await clock.sleep(1000);
+    clock.aheadMs += 2000;
+    await clock.sleep(1000);
+    expect(drainLog(leader.log).filter((line) => /blocked/.test(line))).toEqual([
+      expect.stringContaining('the event loop was blocked by the state machine'),
+      'warn the event loop was blocked for at least 2.0 s',
     ]);
   });
 

@@ -47,6 +47,8 @@ export class NodeMonitor {
   #changes: ChangeLogger | null = null;
   #node: Raft | null = null;
   #timer: TimerHandle | null = null;
+  /** How much of the delay since the last poll the node has already blamed on its FSM. */
+  #fsmBlockedMs = 0;
 
   /**
    * @param log receives state-change messages; must not throw
@@ -76,7 +78,10 @@ export class NodeMonitor {
     const changes = new ChangeLogger(this.#log, this.#limits, clock.monotonicMs());
     this.#changes = changes;
     this.#node = node;
-    node.access.filterLog((logger) => new QuietLogger(logger, clock, changes));
+    const onFsmBlocked = (blockedMs: number): void => {
+      this.#fsmBlockedMs += blockedMs;
+    };
+    node.access.filterLog((logger) => new QuietLogger(logger, clock, changes, onFsmBlocked));
     node.access.onUserRestore(() => changes.restored());
     // Bound label cardinality: meters retain labels, and each diskless worker has a new ID.
     node.access.labelPeers((id) => (isDisklessWorker({ id }) ? 'workers' : id));
@@ -126,10 +131,12 @@ export class NodeMonitor {
     const meter = isLateBoundMeter(this.#meter) ? this.#meter.installed() : this.#meter;
     if (meter !== this.#registeredMeter) registerGauges(meter, this.#id, this.#source);
     this.#registeredMeter = meter;
+    const unreportedMs = lateMs - this.#fsmBlockedMs;
+    this.#fsmBlockedMs = 0;
     if (lateMs >= BLOCKED_MS) {
       // Skip this poll: peer responses are still unread, so every peer would appear to be down.
       const text = `${EVENT_LOOP_BLOCKED} for at least ${humanizeDuration(lateMs)}`;
-      this.#blockedLog.write('warn', 'blocked', nowMs, {}, text);
+      if (unreportedMs >= BLOCKED_MS) this.#blockedLog.write('warn', 'blocked', nowMs, {}, text);
       return;
     }
     const status = this.#node && withoutDisklessWorkers(this.#node.status());

@@ -1,7 +1,7 @@
 import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import type { LogFields, Logger } from '../../../internal/log/logger.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
-import { COMPETING_PRE_VOTE, STALE_PRE_VOTE } from '../../../raft/internal.ts';
+import { COMPETING_PRE_VOTE, FSM_BLOCKED, STALE_PRE_VOTE } from '../../../raft/internal.ts';
 import type { ChangeLogger } from './change-logger.ts';
 
 // The literals below are hashicorp/raft's messages, which never change. Import any other message.
@@ -68,8 +68,16 @@ export class QuietLogger implements Logger {
   readonly #limited: RateLimitedLogger;
   readonly #clock: Clock;
   readonly #changes: ChangeLogger;
+  readonly #onFsmBlocked: (blockedMs: number) => void;
 
-  constructor(log: Logger, clock: Clock, changes: ChangeLogger) {
+  /** @param onFsmBlocked called when the node reports that its FSM blocked the event loop */
+  constructor(
+    log: Logger,
+    clock: Clock,
+    changes: ChangeLogger,
+    onFsmBlocked = (_blockedMs: number) => {},
+  ) {
+    this.#onFsmBlocked = onFsmBlocked;
     this.#log = log;
     this.#limited = new RateLimitedLogger(log);
     this.#clock = clock;
@@ -81,6 +89,7 @@ export class QuietLogger implements Logger {
   }
 
   #write(level: keyof Logger, fields: LogFields, message: string): void {
+    if (message === FSM_BLOCKED) this.#onFsmBlocked(Number(fields['duration-ms']));
     const isRepeating =
       REPEATING.has(message) || (this.#changes.isLeaderless && ELECTION.has(message));
     if (!isRepeating) return this.#log[level](fields, message);

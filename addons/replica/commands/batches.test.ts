@@ -1,12 +1,17 @@
 import { describe, expect, it, vi } from 'vitest';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { newNode } from '../../../dev/fixtures/core.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { SimulatedDatabase } from '../../../dev/sim/durable/simulated-database.ts';
 import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
+import { systemClock } from '../../../internal/time/clock.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { nameOfEntry, reportApplyFailure } from '../../../raft/apply-failure.ts';
 import { DATABASES } from '../../../raft/durable/database.ts';
 import { positionAfter } from '../../../raft/durable/position.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { FsmLoop } from '../../../raft/runtime/fsm/fsm-loop.ts';
 import type { TypedLog } from '../../../raft/typed/typed-values.ts';
 import { persistToBytes } from '../../../testing/fake/fake-snapshot.ts';
 import { BuiltInMachine } from './built-in.ts';
@@ -148,7 +153,26 @@ describe('a batch of entries', () => {
     const clock = { monotonicMs: () => 3 * machine.items.length, afterIO };
     const { fsm } = await start({ '': machine }, { clock });
     await fsm.applyBatch(logsOf([1, 2, 3, 4, 5].map((number) => command(number))));
-    expect(pausedAfter).toEqual([2, 4]);
+    expect(pausedAfter).toEqual([2, 2, 4, 4]); // Each yield takes two turns.
+  });
+
+  it.each([2, 3])('is reported if command %i blocks after the batch has yielded', async (slow) => {
+    let nowMs = 0;
+    const clock = { ...systemClock, monotonicMs: () => nowMs };
+    const apply = (number: unknown): void => {
+      nowMs += number === slow ? 700 : 10;
+    };
+    const { fsm } = await start({ '': { ...list(), apply } }, { clock });
+    const store = new HookedStore();
+    store.inner.storeLogs(logsOf([1, 2, 3].map((number) => command(number))));
+    const warn = vi.fn();
+    const node = newNode({ log: [], logger: { ...silentLogger, warn } });
+    const loop = new FsmLoop(newContext({ fsm, store, clock, node }), () => {});
+    loop.applyUpTo(4);
+    await loop.untilFinished(4);
+    expect(warn.mock.calls.map(([fields]) => fields)).toEqual([
+      { method: 'applyBatch', index: 1, 'last-index': 4, 'duration-ms': 700 },
+    ]);
   });
 });
 

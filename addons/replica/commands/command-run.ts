@@ -1,7 +1,13 @@
 import type { Log, ServerID } from '../../../index.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
-import { checkResponses, copyLog, copyValue, TimeSlices } from '../../../raft/internal.ts';
+import {
+  checkResponses,
+  copyLog,
+  copyValue,
+  type TimeSlicer,
+  TimeSlices,
+} from '../../../raft/internal.ts';
 import { type BuiltInLog, BuiltInMachine } from './built-in.ts';
 import type { SessionInput } from './client-session.ts';
 import type { SessionCommand } from './entry.ts';
@@ -41,12 +47,14 @@ export class CommandRun {
   readonly currentRange = { first: 0, last: 0 };
   readonly #options: CommandRunOptions;
   readonly #slices: TimeSlices;
+  readonly #slicer: TimeSlicer;
   #target: MachineAdapter | null = null;
   #version = 0;
   #isBuiltIn = false;
   #commands: AcceptedCommand[] = [];
 
-  constructor(options: CommandRunOptions) {
+  constructor(options: CommandRunOptions, slicer: TimeSlicer) {
+    this.#slicer = slicer;
     this.#options = options;
     this.#slices = new TimeSlices(options.clock);
   }
@@ -81,7 +89,7 @@ export class CommandRun {
     this.#isBuiltIn = target.machine instanceof BuiltInMachine;
     if (target.apply !== null) {
       for (const one of commands) {
-        if (this.#slices.isDue) yield this.#slices.next();
+        if (this.#slices.isDue) yield* this.#nextSlice();
         this.setCurrentRange(one.log);
         const result = target.apply(one.command, this.#logOf(one), version);
         const reporting = this.#report(one, isPromiseLike(result) ? yield result : result);
@@ -89,7 +97,7 @@ export class CommandRun {
       }
       return;
     }
-    if (this.#slices.isDue) yield this.#slices.next();
+    if (this.#slices.isDue) yield* this.#nextSlice();
     this.setCurrentRange(first.log, last.log);
     const batch = commands.map((one) => ({ command: one.command, log: this.#logOf(one) }));
     const result = target.applyBatch(batch, last.log, version);
@@ -100,6 +108,12 @@ export class CommandRun {
       const reporting = this.#report(one, responses[at]);
       if (reporting !== undefined) yield reporting;
     }
+  }
+
+  *#nextSlice(): Steps {
+    this.#slicer.batchStopwatch?.leave();
+    yield this.#slices.next();
+    this.#slicer.batchStopwatch?.enter();
   }
 
   /** Builds the entry passed to the machine, whose `data` excludes the session envelope. */

@@ -185,7 +185,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
 
   /** Applies a command or a configuration. */
   apply(log: Log): MaybePromise<void> {
-    return runSteps(this.#applyAll([log], new CommandRun(this.#options)));
+    return runSteps(this.#applyAll([log], new CommandRun(this.#options, this[TIME_SLICER])));
   }
 
   /** Returns empty results, because callers receive responses through their sessions. */
@@ -212,7 +212,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   }
 
   *#applyBatch(logs: readonly Log[]): Steps<readonly unknown[]> {
-    const run = new CommandRun(this.#options);
+    const run = new CommandRun(this.#options, this[TIME_SLICER]);
     try {
       yield* this.#applyAll(logs, run);
     } catch (thrown) {

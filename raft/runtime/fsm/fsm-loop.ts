@@ -4,6 +4,8 @@ import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
+import { BlockStopwatch } from '../../../internal/time/block-stopwatch.ts';
+import { currentMicrotaskRun } from '../../../internal/time/microtask.ts';
 import { TimeSlices, timeSlicerOf } from '../../../internal/time/time-slicer.ts';
 import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
 import {
@@ -17,6 +19,7 @@ import { isLogType, type Log, LogType } from '../../ports/log.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
 import type { Abortable } from '../../timeout.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
+import { BlockingLog, type FsmCall } from '../metrics/blocking-log.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { snapshotLiveFSM } from '../snapshot/persist.ts';
@@ -52,6 +55,15 @@ interface IndexWaiter {
   readonly index: number;
   readonly wake: () => void;
   readonly fail: (error: Error) => void;
+}
+
+function callThatApplied(applied: Log | readonly Log[]): FsmCall {
+  if ('index' in applied) {
+    const method = applied.type === LogConfiguration ? 'storeConfiguration' : 'apply';
+    return { method, index: applied.index };
+  }
+  const index = applied[0]?.index ?? 0;
+  return { method: 'applyBatch', index, 'last-index': applied.at(-1)?.index ?? index };
 }
 
 /** Callers waiting for the FSM to apply an index. */
@@ -98,6 +110,11 @@ export class FsmLoop {
   readonly #applier: EntryApplier;
   /** Keeps a slow FSM from delaying heartbeats (invariant 14: bound queues and long tasks). */
   readonly #slices: TimeSlices;
+  readonly #blocking: BlockingLog;
+  /** When the latest call to the FSM finished. */
+  #calledMs = Number.NEGATIVE_INFINITY;
+  /** Pending from the end of a run that used up its time slice until timers and I/O have run. */
+  #yielding: Promise<void> | null = null;
   #epoch: StateEpoch;
   /** Entries up to here may be applied. */
   #enqueued: number;
@@ -138,6 +155,7 @@ export class FsmLoop {
     this.#logger = node.logger;
     this.#telemetry = telemetry;
     this.#slices = new TimeSlices(context.clock);
+    this.#blocking = new BlockingLog(node.logger, dependencies.config.leaderLeaseTimeout);
     this.#enqueued = node.lastApplied;
     this.#finished = node.snapshotIndex;
     this.#replayedTo = node.lastApplied;
@@ -195,17 +213,22 @@ export class FsmLoop {
     const after = this.#enqueued > this.#replayedTo ? this.#enqueued : 0;
     const replace = async (): Promise<void> => {
       const { clock, telemetry, stopSignal } = this.#context;
+      const stopwatch = new BlockStopwatch(() => clock.monotonicMs());
       const sources = {
         fsm: this.#fsm,
         logger: this.#logger,
         clock,
         telemetry,
         signal: stopSignal,
+        stopwatch,
       };
       this.#isRestoring = true;
       this.#epoch.end(new RaftError('ERR_SNAPSHOT_CANCELLED', CANCELLED_BY_RESTORE));
       const opened = await open();
       await restoreFsm(sources, opened);
+      if (this.#blocking.isTooLong(stopwatch.longestMs)) {
+        this.#blocking.warn({ method: 'restore', index }, stopwatch.longestMs, clock.monotonicMs());
+      }
       await commit();
       this.#epoch = new StateEpoch({ id: opened.meta.id, index, term });
       this.#isRestoring = false;
@@ -290,14 +313,15 @@ export class FsmLoop {
 
   async #work(): Promise<void> {
     try {
-      // Wait one microtask, so that everything enqueued in this turn forms one batch.
-      await null;
+      // Wait at least one microtask, so that everything enqueued in this turn forms one batch.
+      await this.#yielding;
       this.#slices.restart();
       while (this.#stopped === null) {
         const task = this.#tasks.at(0);
         if (task !== undefined && task.after() <= this.#finished) {
           this.#tasks.shift();
           await task.run();
+          this.#calledMs = this.#context.clock.monotonicMs();
           // A failed restore leaves this flag set. The state is then unknown, so stop applying
           // entries.
           if (this.#isRestoring) this.#stopped ??= ErrRaftShutdown;
@@ -308,9 +332,10 @@ export class FsmLoop {
         } else {
           break;
         }
-        if (this.#finished === this.#enqueued) continue;
+        if (this.#finished === this.#enqueued && this.#tasks.at(0) === undefined) break;
         if (this.#slices.isDue) await this.#slices.next();
       }
+      if (this.#stopped === null && this.#slices.isDueAt(this.#calledMs)) this.#delayNextRun();
     } catch (error) {
       this.#stopped ??= asError(error);
       this.#context.fail(asError(error));
@@ -318,6 +343,13 @@ export class FsmLoop {
       this.#run = null;
       this.#telemetry.fsmThreadSaturation?.sleeping();
     }
+  }
+
+  /** The next run gets a new time slice, but could otherwise start before any timer has run. */
+  #delayNextRun(): void {
+    this.#yielding = this.#slices.next().then(() => {
+      this.#yielding = null;
+    });
   }
 
   /** Applies the next batch. Returns a promise only if it cannot finish synchronously. */
@@ -358,13 +390,32 @@ export class FsmLoop {
   #applyAll(fsm: BatchingFSM, logs: readonly Log[]): Promise<void> | undefined {
     const wanted = this.#applier.selectBatch(logs);
     if (wanted.length === 0) return this.#finishBatch(logs, [], []);
-    const startMs = this.#telemetry.nowMs();
+    const startMs = this.#context.clock.monotonicMs();
     const finish = (results: readonly unknown[]): undefined => {
-      this.#telemetry.appliedBatch(wanted.length, logs.length, startMs);
+      this.#telemetry.appliedBatch(wanted.length, logs.length, this.#calledMs - startMs);
       return this.#finishBatch(logs, wanted, results);
     };
     const results = this.#applier.applyBatch(fsm, wanted);
-    return isPromiseLike(results) ? results.then(finish) : finish(results);
+    const isBlocking = this.#returned(wanted, startMs);
+    if (!isPromiseLike(results)) return finish(results);
+    const endWatch = this.#watchLaterSlices(wanted);
+    return this.#whenResolved(results, wanted, startMs, isBlocking, (resolved) => {
+      endWatch?.();
+      return finish(resolved);
+    });
+  }
+
+  /** A replica yields within a batch, and may block after that. Call the result when it is done. */
+  #watchLaterSlices(batch: readonly Log[]): (() => void) | undefined {
+    const slicer = timeSlicerOf(this.#fsm);
+    if (slicer === null) return undefined;
+    const stopwatch = new BlockStopwatch(() => this.#context.clock.monotonicMs());
+    slicer.batchStopwatch = stopwatch;
+    return () => {
+      stopwatch.leave();
+      if (!this.#blocking.isTooLong(stopwatch.longestMs)) return;
+      this.#blocking.warn(callThatApplied(batch), stopwatch.longestMs, this.#calledMs);
+    };
   }
 
   #finishBatch(
@@ -384,9 +435,12 @@ export class FsmLoop {
   }
 
   /** Applies entries one by one, synchronously until the FSM is async or the time slice expires. */
-  #applyFrom(logs: readonly Log[], start: number): Promise<void> | undefined {
-    const { clock } = this.#context;
-    let nowMs = clock.monotonicMs();
+  #applyFrom(
+    logs: readonly Log[],
+    start: number,
+    fromMs = this.#context.clock.monotonicMs(),
+  ): Promise<void> | undefined {
+    let nowMs = fromMs;
     for (let at = start; at < logs.length; at += 1) {
       const log = logs[at];
       if (log === undefined || this.#stopped !== null) break;
@@ -394,21 +448,47 @@ export class FsmLoop {
         return this.#slices.next().then(() => this.#applyFrom(logs, at));
       const startMs = nowMs;
       const response = this.#applier.applyOne(this.#fsm, log);
+      const isBlocking = this.#returned(log, startMs);
       if (isPromiseLike(response)) {
         const applied = (value: unknown): Promise<void> | undefined => {
-          this.#measure(log, clock.monotonicMs() - startMs);
+          this.#measure(log, this.#calledMs - startMs);
           this.#advance(log, value);
-          return this.#applyFrom(logs, at + 1);
+          return this.#applyFrom(logs, at + 1, this.#calledMs);
         };
-        return Promise.resolve(response).then(applied);
+        return this.#whenResolved(response, log, startMs, isBlocking, applied);
       }
       // One entry's end is the next one's start, so the clock is read once per entry.
-      nowMs = clock.monotonicMs();
+      nowMs = this.#calledMs;
       this.#measure(log, nowMs - startMs);
       this.#advance(log, response);
     }
     this.#finish(this.#finished);
     return undefined;
+  }
+
+  /** Notes that the FSM has held the thread since `startMs`. Returns true if that was too long. */
+  #returned(applied: Log | readonly Log[], startMs: number): boolean {
+    this.#calledMs = this.#context.clock.monotonicMs();
+    const blockedMs = this.#calledMs - startMs;
+    if (!this.#blocking.isTooLong(blockedMs)) return false;
+    this.#blocking.warn(callThatApplied(applied), blockedMs, this.#calledMs);
+    return true;
+  }
+
+  /** Continues after an async call. Its whole duration counts as blocking only if it never waited. */
+  #whenResolved<T>(
+    result: PromiseLike<T>,
+    applied: Log | readonly Log[],
+    startMs: number,
+    hasWarned: boolean,
+    next: (value: T) => Promise<void> | undefined,
+  ): Promise<void> {
+    const run = currentMicrotaskRun();
+    return Promise.resolve(result).then((value) => {
+      if (run.isOver || hasWarned) this.#calledMs = this.#context.clock.monotonicMs();
+      else this.#returned(applied, startMs);
+      return next(value);
+    });
   }
 
   #measure(log: Log, durationMs: number): void {

@@ -149,8 +149,7 @@ export class Telemetry {
   }
 
   /** Records an `applyBatch` call that received `applied` of the `read` entries. */
-  appliedBatch(applied: number, read: number, startMs: number): void {
-    const durationMs = this.nowMs() - startMs;
+  appliedBatch(applied: number, read: number, durationMs: number): void {
     this.record('raft.fsm.applyBatch', durationMs);
     this.record('raft.fsm.applyBatchNum', read);
     this.delays.applyMs.add(durationMs / applied, applied);

@@ -1,6 +1,7 @@
 import { type Logger, silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
+import type { BlockStopwatch } from '../../../internal/time/block-stopwatch.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
 import { asError, hasCause, throwIfError, wrapError } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';
@@ -33,10 +34,17 @@ class CountedReader implements CountingReader, ReadCloserWrapper {
   readonly #held: ReleasableReader;
   readonly #progress: SnapshotProgress;
   readonly #signal: AbortSignal | undefined;
+  readonly #stopwatch: BlockStopwatch | undefined;
   /** The first read that failed. */
   failure: Error | null = null;
 
-  constructor(held: ReleasableReader, progress: SnapshotProgress, signal?: AbortSignal) {
+  constructor(
+    held: ReleasableReader,
+    progress: SnapshotProgress,
+    signal?: AbortSignal,
+    stopwatch?: BlockStopwatch,
+  ) {
+    this.#stopwatch = stopwatch;
     this.#signal = signal;
     this.#held = held;
     this.#progress = progress;
@@ -60,7 +68,9 @@ class CountedReader implements CountingReader, ReadCloserWrapper {
       next: async () => {
         try {
           this.#signal?.throwIfAborted();
+          this.#stopwatch?.leave();
           const next = await iterator.next();
+          this.#stopwatch?.enter();
           if (next.done === true) return next;
           this.#progress.count(next.value.length);
           return { done: false, value: normalizeChunk(next.value) };
@@ -89,6 +99,7 @@ export interface RestoreSources {
   readonly clock?: Clock;
   /** Once aborted, reads reject with its reason, which aborts a running `restore`. */
   readonly signal?: AbortSignal;
+  readonly stopwatch?: BlockStopwatch;
   /** If true, a store in which no snapshot can be opened counts as empty. */
   readonly acceptDataLoss?: boolean;
 }
@@ -111,13 +122,18 @@ async function readWith(
   logger: Logger,
   clock: Clock,
   signal?: AbortSignal,
+  stopwatch?: BlockStopwatch,
 ): Promise<void> {
   const message = 'snapshot restore progress';
   const progress = new SnapshotProgress(logger, clock, message, meta.size, snapshotLogFields(meta));
   const held = new ReleasableReader(reader);
   try {
-    const counted = new CountedReader(held, progress, signal);
-    throwIfError(await method(counted));
+    const counted = new CountedReader(held, progress, signal, stopwatch);
+    stopwatch?.enter();
+    const restoring = method(counted);
+    stopwatch?.leave();
+    throwIfError(await restoring);
+    stopwatch?.leave();
     // An FSM that ignores a failed read has seen only a part of the state.
     if (counted.failure !== null) throw counted.failure;
   } catch (error) {
@@ -147,7 +163,14 @@ export async function restoreFsm(
 ): Promise<void> {
   const { fsm, logger, telemetry = silentTelemetry(), clock = systemClock } = sources;
   const startMs = telemetry.nowMs();
-  await readWith((reader) => fsm.restore(reader), opened, logger, clock, sources.signal);
+  await readWith(
+    (reader) => fsm.restore(reader),
+    opened,
+    logger,
+    clock,
+    sources.signal,
+    sources.stopwatch,
+  );
   const durationMs = telemetry.nowMs() - startMs;
   telemetry.record('raft.fsm.restore', durationMs);
   telemetry.record('raft.fsm.lastRestoreDuration', durationMs);
