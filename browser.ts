@@ -65,6 +65,7 @@ export const newWALStore = needsNode('newWALStore', INDEXED_DB);
 export const newFileSnapshotStore = needsNode('newFileSnapshotStore', INDEXED_DB);
 export const newFileSnapshotStoreWithLogger = newFileSnapshotStore;
 
+export const createConnectionStream = needsNode('createConnectionStream', "'connection.start()'");
 export const createSinkStream = needsNode('createSinkStream', "'sink.write()'");
 
 const SERVERS = "'new Configuration()' from 'quorate'";

@@ -37,6 +37,7 @@ export {
   newNetworkTransportWithConfig,
   newNetworkTransportWithLogger,
 } from './network/new-network-transport.ts';
+export { createConnectionStream } from './stream/connection-stream.ts';
 export { type Mux, newMux } from './stream/mux.ts';
 export { SocketConnection, type SocketLike } from './stream/socket-connection.ts';
 export type { StreamConnection, StreamHandler, StreamLayer } from './stream/stream-layer.ts';

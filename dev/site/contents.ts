@@ -59,7 +59,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
       TLSOptions TLSCredentials PEM`,
     'In memory': '*Inmem*',
     'Interfaces to implement': 'Stream* SocketLike',
-    'Stream layers': '*StreamLayer *Mux SocketConnection',
+    'Stream layers': '*StreamLayer *Mux SocketConnection createConnectionStream',
   },
   'quorate/snapshot': {
     Setup: 'newFileSnapshotStore* FileSnapshot* createSinkStream',

@@ -143,7 +143,8 @@ export class SocketConnection implements StreamConnection {
   }
 }
 
-function connectionClosed(): RaftError {
+/** The error for a connection that was closed without an EOF or a system error. */
+export function connectionClosed(): RaftError {
   return new RaftError('ERR_CONNECTION_LOST', 'use of closed network connection');
 }
 
