@@ -156,10 +156,11 @@ describe('a batch of entries', () => {
     expect(pausedAfter).toEqual([2, 2, 4, 4]); // Each yield takes two turns.
   });
 
-  it.each([2, 3])('is reported if command %i blocks after the batch has yielded', async (slow) => {
+  it.each([1, 2, 3])('is reported if command %i blocks in a batch that yields', async (slow) => {
     let nowMs = 0;
     const clock = { ...systemClock, monotonicMs: () => nowMs };
-    const apply = (number: unknown): void => {
+    const apply = async (number: unknown): Promise<void> => {
+      await null;
       nowMs += number === slow ? 700 : 10;
     };
     const { fsm } = await start({ '': { ...list(), apply } }, { clock });

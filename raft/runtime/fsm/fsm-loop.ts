@@ -398,19 +398,21 @@ export class FsmLoop {
     const results = this.#applier.applyBatch(fsm, wanted);
     const isBlocking = this.#returned(wanted, startMs);
     if (!isPromiseLike(results)) return finish(results);
-    const endWatch = this.#watchLaterSlices(wanted);
-    return this.#whenResolved(results, wanted, startMs, isBlocking, (resolved) => {
+    const endWatch = this.#watchSlices(wanted);
+    const isCovered = isBlocking || endWatch !== undefined;
+    return this.#whenResolved(results, wanted, startMs, isCovered, (resolved) => {
       endWatch?.();
       return finish(resolved);
     });
   }
 
-  /** A replica yields within a batch, and may block after that. Call the result when it is done. */
-  #watchLaterSlices(batch: readonly Log[]): (() => void) | undefined {
+  /** Times each slice of an async batch, because a replica yields. Call the result at the end. */
+  #watchSlices(batch: readonly Log[]): (() => void) | undefined {
     const slicer = timeSlicerOf(this.#fsm);
     if (slicer === null) return undefined;
     const stopwatch = new BlockStopwatch(() => this.#context.clock.monotonicMs());
     slicer.batchStopwatch = stopwatch;
+    stopwatch.enter();
     return () => {
       stopwatch.leave();
       if (!this.#blocking.isTooLong(stopwatch.longestMs)) return;
@@ -475,17 +477,21 @@ export class FsmLoop {
     return true;
   }
 
-  /** Continues after an async call. Its whole duration counts as blocking only if it never waited. */
+  /**
+   * Continues after an async call. Its whole duration counts as blocking only if it never waited.
+   *
+   * @param isCovered true if the call has been reported already, or is timed separately
+   */
   #whenResolved<T>(
     result: PromiseLike<T>,
     applied: Log | readonly Log[],
     startMs: number,
-    hasWarned: boolean,
+    isCovered: boolean,
     next: (value: T) => Promise<void> | undefined,
   ): Promise<void> {
     const run = currentMicrotaskRun();
     return Promise.resolve(result).then((value) => {
-      if (run.isOver || hasWarned) this.#calledMs = this.#context.clock.monotonicMs();
+      if (run.isOver || isCovered) this.#calledMs = this.#context.clock.monotonicMs();
       else this.#returned(applied, startMs);
       return next(value);
     });
