@@ -303,7 +303,9 @@ export interface RaftNode {
    * The FSM may block the event loop for up to `Config.restoreGracePeriod` while it restores. If the
    * leader is deposed meanwhile, it stops with `ERR_RESTORE_INTERRUPTED`, and returns to its
    * previous state when it is restarted. An earlier restore that is still pending fails with the
-   * same error, but may take effect.
+   * same error, but may take effect. If the snapshot store's sinks are not `ReadableSnapshotSink`s,
+   * the backup is stored before the FSM loads it, as in Go. A leader that is deposed during the load
+   * then fails the call with {@link ErrLeadershipLost}, and stays diverged until you restore again.
    *
    * A restore is atomic in a single-voter cluster, so restore there and add the other servers
    * afterwards. If the node crashes, or an error leaves the outcome unknown, retry on the leader.

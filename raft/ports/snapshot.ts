@@ -111,10 +111,10 @@ export interface SnapshotSink {
 
 /**
  * A sink that can be read back, so the FSM can validate and restore a snapshot before it is
- * finalized. With other sinks, the node closes the sink first and skips `FSM.checkRestore`. An
- * unreadable snapshot then stops the node and remains the latest in the store. To avoid
- * that, `restore()` keeps a copy of a backup of up to 512 MiB in memory. Only a sole voter accepts
- * a larger one. No Go equivalent.
+ * finalized. With other sinks, the node follows Go's order: it closes the sink, opens the snapshot
+ * and restores it. `FSM.checkRestore` is then skipped, and an unreadable snapshot stops the node
+ * and remains the latest in the store. A leader that is deposed while it loads a backup keeps that
+ * backup, and diverges from the cluster. No Go equivalent.
  */
 export interface ReadableSnapshotSink extends SnapshotSink {
   /**

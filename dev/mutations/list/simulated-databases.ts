@@ -35,9 +35,9 @@ export const simulatedDatabaseMutants: readonly Mutant[] = [
     name: 'swap-before-snapshot-is-kept',
     title: 'a database is replaced before its snapshot is in the store',
     file: 'raft/runtime/snapshot/replace-state.ts',
-    find: 'await confirm?.();',
+    find: '  await confirm?.();',
     replace:
-      'await confirm?.(); if (durable) return durable.swap({ id: sink.id(), index, term }).then(close);',
+      '  await confirm?.(); if (durable) return durable.swap({ id: sink.id(), index, term }).then(close);',
     search: 'raft',
     test,
   },

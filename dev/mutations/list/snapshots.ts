@@ -27,7 +27,7 @@ export const snapshotMutants: readonly Mutant[] = [
     // Breaks invariant 10: never overwrite committed entries
     title: 'a deposed leader stores the backup that its FSM has restored',
     file: 'raft/runtime/snapshot/replace-state.ts',
-    find: 'await confirm?.();',
+    find: '  await confirm?.();',
     replace: '',
     search: 'raft',
     test: 'raft/test/snapshot/blocking-restore.test.ts',

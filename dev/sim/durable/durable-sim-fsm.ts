@@ -44,6 +44,7 @@ export async function openDurableFSM(
   database: SimulatedDatabase<Row>,
   view: SimFSM,
 ): Promise<DurableFSM> {
+  view.isDurable = true;
   const connection = database.connect();
   const load = async () =>
     view.restore(streamOf(await snapshotBytes(await replayRows(database.items))));

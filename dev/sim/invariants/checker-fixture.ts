@@ -102,6 +102,7 @@ export class CheckerFixture {
         raft,
         resumedMs: 0,
         isRestoring: false,
+        storesBeforeRestoring: false,
         restoreGraceMs: 1000,
         profile: tuning,
         get lastContactMs() {

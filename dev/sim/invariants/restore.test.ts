@@ -38,6 +38,18 @@ function restoreFSM(fixture: CheckerFixture): void {
   fixture.checker.restored(fixture.node('a'), state(9));
 }
 
+/** The leader `a` stores a user snapshot that was offered at 10 ms, and then restores it. */
+function storeFirst(fixture: CheckerFixture, sink: { isReadable: boolean; isConfirmed: boolean }) {
+  Object.assign(fixture.node('a'), { storesBeforeRestoring: !sink.isReadable });
+  fixture.elect(2);
+  fixture.nowMs = 10;
+  fixture.checker.offered(state(9));
+  if (sink.isConfirmed) heartbeat(fixture, true);
+  fixture.snapshot('a', 9, 1);
+  fixture.step('a');
+  fixture.checker.restored(fixture.node('a'), state(9));
+}
+
 /** `a` completes a restore, and is still leader at `atMs` although its followers are silent. */
 function leadAfterRestore(fixture: CheckerFixture, atMs: number): void {
   fixture.elect(2);
@@ -91,6 +103,19 @@ const scenarios: Scenarios = {
       fixture.snapshot('a', 9, 1);
       fixture.step('a');
     },
+  ),
+
+  'accepts closing an unreadable sink first, after a quorum check': passes((fixture) =>
+    storeFirst(fixture, { isReadable: false, isConfirmed: true }),
+  ),
+
+  'rejects closing an unreadable sink without a quorum check': breaks(
+    'restores-are-confirmed',
+    (fixture) => storeFirst(fixture, { isReadable: false, isConfirmed: false }),
+  ),
+
+  'rejects closing a readable sink first': breaks('restores-are-confirmed', (fixture) =>
+    storeFirst(fixture, { isReadable: true, isConfirmed: true }),
   ),
 
   'rejects running with an unconfirmed restore beyond the grace period': breaks(

@@ -79,7 +79,7 @@ export function abandonRestore(leadership: Leadership, error: Error, out: Effect
 
 /**
  * Announces the restore and confirms leadership with a quorum (invariant 10: never overwrite
- * committed entries). This runs once before the FSM restores the snapshot, and again before the
+ * committed entries). This runs once after the snapshot is copied, and again just before the
  * snapshot is stored. It is a peer-loop handler because the main loop is blocked during the second
  * check.
  */

@@ -54,9 +54,10 @@ export function lacksFallback({ durable, node, dependencies }: NodeContext): boo
  * finds the restore marker in the stable store and restores the FSM again. Databases need no
  * marker, because they are swapped only after the snapshot is stored.
  *
- * If the FSM {@link lacksFallback}, the snapshot is stored before it is restored.
+ * If the sink is not readable, or the FSM {@link lacksFallback}, the order is Go's instead: close
+ * the sink, open the stored snapshot, and restore it.
  *
- * @param confirm runs between the restore and storing the snapshot, and rejects to prevent storing
+ * @param confirm runs just before the snapshot is stored, and rejects to prevent storing it
  */
 export function replaceState(
   { context, fsm, writer }: ReplaceStateDeps,
@@ -76,6 +77,7 @@ export function replaceState(
   /** The sink if it stays open until the FSM has restored it, or null if it is closed first. */
   const pending = isReadableSnapshotSink(sink) && !lacksFallback(context) ? sink : null;
   const open = async (): Promise<RestorableSnapshot> => {
+    if (pending === null) await confirm?.();
     if (durable === null) {
       if (pending === null) await writer.persistRestoring('storing').then(close);
       await writer.persistRestoring('restoring');

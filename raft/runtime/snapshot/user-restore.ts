@@ -3,7 +3,6 @@ import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { TaskGroup } from '../../../internal/task-group.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
-import { hasOtherVoter } from '../../core/node-state.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import { requireFullSnapshot } from '../../durable/checkpoint-format.ts';
 import {
@@ -20,7 +19,6 @@ import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { EntryWaiter } from '../shared/pending-replies.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
-import { tooLargeToRollBack, withReadableCopy } from './readable-copy.ts';
 import { lacksFallback } from './replace-state.ts';
 import type { SnapshotReceiver } from './snapshot-receiver.ts';
 
@@ -162,12 +160,8 @@ export class UserRestores {
     requested.startMs = this.#context.telemetry.nowMs();
     const reader = ReleasableReader.borrow(requested.source);
     requested.reader = reader;
-    const sink = withReadableCopy(await this.#create(effect, requested.pump), effect);
+    const sink = await this.#create(effect, requested.pump);
     requested.sink = sink;
-    if (!isReadableSnapshotSink(sink) && hasOtherVoter(this.#context.node)) {
-      await this.#discard(requested);
-      throw tooLargeToRollBack(effect.size);
-    }
     // Reject checkpoints here: a non-readable sink is closed before staging validates it, so the
     // next startup would load the checkpoint.
     const isUnchecked = this.#context.durable !== null && !isReadableSnapshotSink(sink);
@@ -207,9 +201,9 @@ export class UserRestores {
   }
 
   /**
-   * Checks the quorum again after the FSM has restored, which may have taken long enough for another
-   * leader to be elected. A rejection stops the node without storing the snapshot, so the next
-   * startup rolls the FSM back.
+   * Checks the quorum again just before the sink is closed. The FSM may have taken long enough, with
+   * the backup or with earlier commands, for another leader to be elected. A rejection stops the
+   * node without storing the snapshot, so the next startup rolls the FSM back.
    */
   async #confirmOrStop(restoreID: RequestID): Promise<void> {
     try {
@@ -219,7 +213,7 @@ export class UserRestores {
       // Every pending call fails with this error, including a restore that is stored but uncommitted.
       throw new RaftError(
         'ERR_RESTORE_INTERRUPTED',
-        'lost leadership while the state machine was loading a backup. That backup was discarded, ' +
+        'lost leadership while restoring a backup. That backup was discarded, ' +
           'but an earlier restore that was still pending may take effect. Restart this server, ' +
           'and check which state the cluster has. Before you restore again, check the network, ' +
           'that no server has pre-vote disabled, and that restoreGracePeriod on every server is ' +

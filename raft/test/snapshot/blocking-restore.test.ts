@@ -75,21 +75,32 @@ describe('a restore that blocks every server for many heartbeat timeouts', () =>
     expect(nodes.nodes.map((node) => node.raft.currentTerm())).toEqual([term, term, term]);
     await nodes.close();
   });
+
+  it('succeeds in the same term if the sinks cannot be read', async () => {
+    const { nodes, time, leader, raft } = await startWithLeader(3);
+    await time.result(raft.barrier());
+    const term = raft.currentTerm();
+    for (const node of nodes.nodes) {
+      makeSinksUnreadable(node);
+      blockInRestore(nodes, node);
+    }
+    await time.result(restore(leader));
+    await nodes.waitForConvergence(BACKUP.length);
+    expect(nodes.nodes.map((node) => node.raft.currentTerm())).toEqual([term, term, term]);
+    await nodes.close();
+  });
 });
 
 describe('a leader that is deposed while its FSM restores', () => {
   const keepsOwnState = { config: { noSnapshotRestoreOnStart: true } };
 
-  it.each<[string, TestNodeOptions, boolean, readonly string[]]>([
-    ['an in-memory FSM', {}, true, ['before']],
-    ['a sink that cannot be read', {}, false, ['before']],
-    ['noSnapshotRestoreOnStart', keepsOwnState, true, ['before']],
-    ['noSnapshotRestoreOnStart and no commands yet', keepsOwnState, true, []],
-    ['noSnapshotRestoreOnStart and a sink that cannot be read', keepsOwnState, false, []],
-  ])('stops, and rolls back at restart, with %s', async (_, options, isReadable, before) => {
+  it.each<[string, TestNodeOptions, readonly string[]]>([
+    ['an in-memory FSM', {}, ['before']],
+    ['noSnapshotRestoreOnStart', keepsOwnState, ['before']],
+    ['noSnapshotRestoreOnStart and no commands yet', keepsOwnState, []],
+  ])('stops, and rolls back at restart, with %s', async (_, options, before) => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3, options);
     for (const command of before) await time.result(raft.apply(utf8(command)));
-    if (!isReadable) makeSinksUnreadable(leader);
     hideFlag(leader, others);
     blockInRestore(nodes, leader);
     expect(await time.error(restore(leader))).toMatchObject(INTERRUPTED);
@@ -109,8 +120,27 @@ describe('a leader that is deposed while its FSM restores', () => {
     await nodes.close();
   });
 
-  it.each([true, false])('keeps its database; readable sink: %s', async (isReadable) => {
-    const { servers, leader } = await startServers(3, { isReadable });
+  it('stays diverged until the next restore if its sinks cannot be read', async () => {
+    const { nodes, time, leader, raft, others } = await startWithLeader(3);
+    await time.result(raft.apply(utf8('before')));
+    makeSinksUnreadable(leader);
+    hideFlag(leader, others);
+    blockInRestore(nodes, leader);
+    expect(await time.error(restore(leader))).toMatchObject({ code: 'ERR_LEADERSHIP_LOST' });
+    expect(raft.fatal).toBeNull();
+
+    const next = await nodes.leader(others);
+    await time.result(next.raft.apply(utf8('after')));
+    await time.pass(BLOCK_MS);
+    expect([leader.applied, next.applied]).toEqual([BACKUP, ['before', 'after']]);
+
+    await time.result(restore(next, ['again']));
+    await time.until(() => nodes.nodes.every(({ applied }) => applied.join() === 'again'));
+    await nodes.close();
+  });
+
+  it('keeps its database', async () => {
+    const { servers, leader } = await startServers(3);
     hideFlag(leader.node, servers.cluster.nodes);
     leader.at('after stage', async () => {
       servers.cluster.isolate(leader.node);
@@ -171,22 +201,6 @@ describe('a leader that is deposed during the second of two overlapping restores
     const error = await time.error(first);
     expect((await nodes.leader(others)).applied).toEqual(BACKUP);
     expect(error?.message).toContain('an earlier restore that was still pending may take effect');
-    await nodes.close();
-  });
-});
-
-describe('a backup that is too large to keep in memory', () => {
-  it('is rejected if the sink is unreadable, because it could not be rolled back', async () => {
-    const { nodes, time, leader, raft } = await startWithLeader(3);
-    await time.result(raft.barrier());
-    makeSinksUnreadable(leader);
-    async function* read(): AsyncIterable<Uint8Array> {
-      yield new Uint8Array(1);
-    }
-    const error = await time.error(raft.restore(backupMeta(2 ** 30), read()));
-    expect(error?.message).toContain('cannot roll back a restore of 1073741824 bytes');
-    expect(await leader.snaps.list()).toEqual([]);
-    await time.result(raft.barrier());
     await nodes.close();
   });
 });

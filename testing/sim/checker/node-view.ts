@@ -34,6 +34,8 @@ export interface NodeView {
   readonly resumedMs: number;
   /** True while its state machine restores a snapshot. */
   readonly isRestoring: boolean;
+  /** True if its sinks are not readable or its FSM is durable, so a snapshot is stored first. */
+  readonly storesBeforeRestoring: boolean;
   /** The node's `Config.restoreGracePeriod`. */
   readonly restoreGraceMs: number;
   /** The node's settings. */

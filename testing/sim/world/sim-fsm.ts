@@ -103,6 +103,8 @@ class StateSnapshot implements FSMSnapshot {
  * tag. `KEY=TEXT` also sets a value. A `CowMap` lets commands continue while a snapshot is written.
  */
 export class SimFSM implements CheckingFSM {
+  /** True if it mirrors the database of a durable FSM. */
+  isDurable = false;
   readonly #watcher: FSMWatcher;
   readonly #pause: (() => Promise<void>) | null;
   /** Simulates restore latency; `null` adds no delay. */

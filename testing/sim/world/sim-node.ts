@@ -114,6 +114,10 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
     return this.fsm?.isRestoring ?? false;
   }
 
+  get storesBeforeRestoring(): boolean {
+    return !this.profile.readableSinks || this.fsm?.isDurable === true;
+  }
+
   /** Like Go's, a legacy node does not wait for a server that is restoring. */
   get restoreGraceMs(): number {
     return this.world.network.legacyNodes.has(this.address) ? 0 : this.profile.restoreGraceMs;

@@ -95,21 +95,23 @@ function interrupt(cluster: SupervisedCluster, node: SimNode, random: Random): v
 
 /**
  * Crashes or partitions the leader while its restore blocks it. Whether or not the restore takes
- * effect, the servers must then agree on the outcome without a retry.
+ * effect, the servers must then agree on the outcome without a retry. If its sinks are not
+ * readable, the leader alone may keep the backup (invariant 10: never overwrite committed entries).
  */
 export function interruptBlockedLeader(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, checker, profile } = cluster.world;
-  const requireAgreement = (index: number): void => {
+  const requireAgreement = (leader: SimNode, index: number): void => {
     const running = cluster.nodes.filter(({ raft, hasStopped }) => raft !== null && !hasStopped);
     const restored = running.filter(({ fsm }) => (fsm?.state.index ?? 0) >= index);
     if (restored.length === 0 || restored.length === running.length) return;
+    if (!profile.readableSinks && restored.every((node) => node === leader)) return;
     const ids = restored.map(({ id }) => id).join(', ');
     checker.violated('failed-restores-roll-back', `only ${ids} kept the restored state`);
   };
   withLeader(cluster, (leader) => {
     restoreThrough(cluster, leader, 1, (index) => {
       const leftMs = INTERRUPTED_RESTORE_RUN_MS - scheduler.nowMs;
-      cluster.later(leftMs - 1, () => requireAgreement(index));
+      cluster.later(leftMs - 1, () => requireAgreement(leader, index));
     });
     whenBlocked(cluster, leader, () => {
       const delayMs = random.next() * profile.restoreBlockMs;

@@ -11,8 +11,11 @@ import {
   retriedRestores,
   unannouncedRestore,
   uncheckedJoins,
+  varied,
 } from './targeted-runs.ts';
 import { muteTransferTarget } from './transfers.ts';
+
+const GO_SINKS = { nodes: 3, readableSinks: false };
 
 it.each([
   ['keeps its leader on a high-latency network', distantServers],
@@ -22,6 +25,11 @@ it.each([
   ['completes a blocking restore that one follower does not know about', unannouncedRestore],
   ['agrees on the outcome of a restore whose leader fails', interruptedRestore],
   ['recovers when interrupted restores are retried', retriedRestores],
+  ['completes a blocking restore with unreadable sinks', varied(blockingRestore, GO_SINKS)],
+  [
+    'lets only the failed leader diverge with unreadable sinks',
+    varied(interruptedRestore, GO_SINKS),
+  ],
 ])('%s', async (_, run) => {
   for (let seed = SEED; seed < SEED + 3; seed += 1) {
     const result = await runSimulation({ ...run, seed });

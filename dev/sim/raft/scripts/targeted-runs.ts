@@ -245,7 +245,7 @@ export const retriedRestores: TargetedRun = {
 };
 
 /** Returns a run with some of its profile replaced. */
-function varied(run: TargetedRun, profile: Partial<Profile>): TargetedRun {
+export function varied(run: TargetedRun, profile: Partial<Profile>): TargetedRun {
   return { ...run, profile: { ...run.profile, ...profile } };
 }
 
@@ -302,7 +302,8 @@ const weightedRuns: readonly (readonly [number, TargetedRun])[] = [
   [2, blockingRestore],
   [1, varied(blockingRestore, { nodes: 5, readableSinks: false })],
   [1, unannouncedRestore],
-  [2, interruptedRestore],
+  [1, interruptedRestore],
+  [1, varied(interruptedRestore, { readableSinks: false })],
   [1, varied(interruptedRestore, { preVoteDisabled: true })],
   [1, retriedRestores],
   [1, varied(retriedRestores, { readableSinks: false })],
