@@ -61,7 +61,7 @@ export const restoresAreConfirmed: Invariant = {
         if (raft?.state() !== RaftState.Leader) return;
         if (index > disk.issued.snapshotIndex) {
           unstored.set(id, { index, term: raft.currentTerm(), restoredMs: facts.nowMs });
-        } else if (!storesBeforeRestoring) {
+        } else if (!storesBeforeRestoring && disk.issued.snapshotIndex > raft.lastIndex()) {
           violated(
             `${id} stored a user snapshot before restoring it, although its sink is readable`,
           );

@@ -18,7 +18,11 @@ export const snapshotConfigurationMatches: Invariant = {
   watch(facts, violated) {
     /** Snapshots awaiting a check. Commits are observed only at the end of an event. */
     let waiting: Written[] = [];
+    /** The indexes of user restores. */
+    const restored = new Set<number>();
     const check = ({ node, meta }: Written): void => {
+      // An interrupted restore is not part of the history that a later leader commits.
+      if (restored.has(meta.index) && facts.committedAt(meta.index)?.term !== meta.term) return;
       const expected = facts.committedConfiguration(meta.index);
       if (expected === undefined) return;
       const found = describeServers(meta.configuration);
@@ -29,6 +33,7 @@ export const snapshotConfigurationMatches: Invariant = {
       );
     };
     return {
+      offered: ({ index }) => void restored.add(index),
       // A recovery replaces the configuration at the last index.
       recovering() {
         waiting = [];
