@@ -52,6 +52,8 @@ const RARE_SHARE = 0.2;
 const PROGRESS_ELECTION_TIMEOUTS = 20;
 /** A restore blocks the leader and then the followers, each twice if its FSM is durable. */
 const BLOCKS_PER_RESTORE = 4;
+/** A leader's longest wait before it retries a diverged server, which rejects all its entries. */
+const MAX_BACKOFF_MS = 10_240;
 /** How long idle servers are observed. */
 const IDLE_MS = 1_500;
 /** Maximum duration of a write that does not hang. */
@@ -222,10 +224,12 @@ class Simulation {
     const { restoresInDoubt } = this.#checker.facts;
     const isCertain = (): boolean => restoresInDoubt.size === 0;
     const limitMs = this.#progressLimitMs();
+    const mayHaveDiverged = !isCertain() && !this.#cluster.world.profile.readableSinks;
     restoreAgain(this.#cluster, this.#longestElectionTimeoutMs() / 10);
-    if (isCertain() || (await this.#waitWithProgress(isCertain, limitMs)))
+    if (isCertain() || (await this.#waitWithProgress(isCertain, limitMs))) {
+      if (mayHaveDiverged) await this.#until(() => this.#membersAgree(), MAX_BACKOFF_MS);
       await this.#checkLiveness();
-    else if (!cannotRestoreAgain(this.#cluster)) {
+    } else if (!cannotRestoreAgain(this.#cluster)) {
       this.#checker.violated('liveness', `no restore succeeded in ${limitMs} ms without faults`);
     }
   }

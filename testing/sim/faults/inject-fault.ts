@@ -307,9 +307,12 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
     return true;
   }),
 
-  /** The FSM rejects other servers' snapshots, as an older version would. */
-  'unreadable-snapshots': ({ node: { fsm }, durationMs, later }) => {
-    if (fsm === null) return;
+  /**
+   * The FSM rejects other servers' snapshots, as an older version would. It can do so only while
+   * the sink is open, which requires a readable sink.
+   */
+  'unreadable-snapshots': ({ node: { fsm, profile }, durationMs, later }) => {
+    if (fsm === null || !profile.readableSinks) return;
     fsm.rejectsForeignSnapshots = true;
     later(durationMs, () => {
       fsm.rejectsForeignSnapshots = false;
