@@ -106,6 +106,8 @@ export class IdleOperator {
 
   async #perform({ what, maxCalls, retryMs, call, isDone }: Operation): Promise<void> {
     const { checker, write } = this.#cluster.world;
+    const countLost = (): number => this.#cluster.nodes.filter(({ isLost }) => isLost).length;
+    const lost = countLost();
     let error: Error | null = null;
     for (let calls = 0; calls < maxCalls && checker.violation === null; ) {
       const before = this.#timing.progress();
@@ -113,7 +115,8 @@ export class IdleOperator {
       error = await this.#callLeader(call);
       // A transfer resolves before its target has won the election.
       await this.#leader();
-      if (isDone(error)) return;
+      // A server stops for good when it reads an entry that an earlier fault has corrupted.
+      if (isDone(error) || countLost() > lost) return;
       await this.#timing.sleep(retryMs);
       // A call may time out for as long as a slow follower is catching up.
       if (this.#timing.progress() === before) calls += 1;
