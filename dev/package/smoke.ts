@@ -1,7 +1,8 @@
 /**
  * Smoke test. Restarts a node on a durable store and checks that all acknowledged commands survive,
- * half of them in a snapshot built by a worker thread. Then starts replicas to exercise the lazily
- * loaded modules. Run `node smoke.js` wherever the package is installed, under any Node version.
+ * half of them in a snapshot built by a worker thread, and restarts it again with the whole FSM in a
+ * thread. Then starts replicas to exercise the lazily loaded modules.
+ * Run `node smoke.js` wherever the package is installed, under any Node version.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -24,6 +25,7 @@ import { newFileSnapshotStore } from 'quorate/snapshot';
 import { withSnapshotWorker } from 'quorate/snapshot/worker';
 import { newWALStore } from 'quorate/store/wal';
 import { newInmemTransport } from 'quorate/transport';
+import { newWorkerFSM } from 'quorate/worker';
 
 const COMMANDS = 100;
 
@@ -31,6 +33,7 @@ const COMMANDS = 100;
 interface Counter extends FSM {
   readonly count: number;
   readonly restores: number;
+  counts(): number[];
 }
 
 /** Inline, because this program is copied as a single file. */
@@ -44,6 +47,9 @@ const COUNTER_MODULE = `data:text/javascript,${encodeURIComponent(`
     apply() {
       this.count += 1;
     },
+    counts() {
+      return [this.count, this.restores];
+    },
     snapshot() {
       if (isMainThread) throw new Error('the snapshot fell back to the main thread');
       return { persist: (sink) => sink.write(Buffer.from(String(this.count))), release() {} };
@@ -55,8 +61,13 @@ const COUNTER_MODULE = `data:text/javascript,${encodeURIComponent(`
   });
 `)}`;
 
-/** Starts a node in `path`, applies `commands` commands, shuts it down and returns its FSM. */
-async function runNode(path: string, commands: number): Promise<Counter> {
+/** Starts a node in `path`, applies `commands` commands, and returns the result of `read`. */
+async function runNode(
+  path: string,
+  commands: number,
+  fsm: FSM,
+  read: () => number[] | Promise<number[]>,
+): Promise<number[]> {
   const config = { ...defaultConfig(), localID: 'a', logLevel: 'ERROR' as const };
   const store = await newWALStore({ path });
   const snapshots = await newFileSnapshotStore(path, 1, { write: () => true });
@@ -66,8 +77,7 @@ async function runNode(path: string, commands: number): Promise<Counter> {
     const servers = new Configuration([self]);
     await bootstrapCluster(config, store, store, snapshots, transport, servers);
   }
-  const counter = await withSnapshotWorker<Counter>(COUNTER_MODULE);
-  const raft = await newRaft(config, counter, store, store, snapshots, transport);
+  const raft = await newRaft(config, fsm, store, store, snapshots, transport);
   for await (const leads of raft.leaderCh()) if (leads) break;
   const command = Uint8Array.of(1);
   const propose = () =>
@@ -76,9 +86,10 @@ async function runNode(path: string, commands: number): Promise<Counter> {
   if (commands > 0) await raft.snapshot();
   await propose();
   await raft.barrier(10_000);
+  const counts = await read();
   await raft.shutdown();
   await store.close();
-  return counter;
+  return counts;
 }
 
 /** Checks that entry points share classes and errors, and that stack traces keep function names. */
@@ -106,13 +117,12 @@ async function checkReplica(data: string): Promise<void> {
 
 const folder = await mkdtemp(join(tmpdir(), 'quorate-smoke-'));
 try {
-  const first = await runNode(folder, COMMANDS);
-  const second = await runNode(folder, 0);
-  const counts = [first.count, second.count, first.restores, second.restores];
-  const expected = [COMMANDS, COMMANDS, 0, 1];
-  if (counts.join() !== expected.join()) {
-    throw new Error(`expected counts and restores of ${expected}, got ${counts}`);
-  }
+  const first = await withSnapshotWorker<Counter>(COUNTER_MODULE);
+  assert.deepEqual(await runNode(folder, COMMANDS, first, () => first.counts()), [COMMANDS, 0]);
+  const second = await withSnapshotWorker<Counter>(COUNTER_MODULE);
+  assert.deepEqual(await runNode(folder, 0, second, () => second.counts()), [COMMANDS, 1]);
+  const third = await newWorkerFSM<Counter>(COUNTER_MODULE);
+  assert.deepEqual(await runNode(folder, 0, third, () => third.call('counts')), [COMMANDS, 1]);
   await checkReplica(join(folder, 'replica'));
   console.log(`${COMMANDS} commands survived a restart on Node ${process.version}`);
 } finally {
