@@ -67,6 +67,10 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     'Copy-on-write state': 'newCowMap CowMap*',
     'Interfaces to implement': 'WorkerSnapshotSink',
   },
+  'quorate/worker': {
+    'The FSM in a thread': 'newWorkerFSM WorkerFSM CallableMethods',
+    'Snapshots in a thread': 'withSnapshotWorker SnapshotWorkerOptions',
+  },
   'quorate/observer': {
     Observability: 'newObserver Observer',
     Logs: 'newLogger *Log*',
