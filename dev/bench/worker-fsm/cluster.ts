@@ -11,7 +11,7 @@ import type { Operations } from './server.ts';
 export type Placement = 'inline' | 'worker';
 
 /** A running `server.ts`. */
-export class ServerProcess {
+class ServerProcess {
   readonly member: { readonly id: string; readonly address: string };
   readonly #child: ChildProcess;
   #calls = 0;

@@ -68,7 +68,7 @@ export class IdleOperator {
   }
 
   async #transferTo(target: SimNode): Promise<void> {
-    if (target === this.#cluster.newestLeader()) return;
+    if (target.isLost || target === this.#cluster.newestLeader()) return;
     await this.#perform({
       what: `transfer leadership to ${target.id}`,
       maxCalls: MAX_TRANSFER_CALLS,
