@@ -19,7 +19,7 @@ const DISK_FULL = ['ERR_STORE_FULL', 'ENOSPC', 'EDQUOT'];
 const SUMMARIES: ReadonlyMap<string, string> = new Map<RaftErrorCode, string>([
   ['ERR_FSM_APPLY', 'the state machine failed to apply an entry'],
   ['ERR_FSM_RESTORE', 'the state machine failed to restore a snapshot'],
-  ['ERR_FSM_WORKER', 'the thread of the state machine has stopped'],
+  ['ERR_FSM_WORKER', 'the state machine in the worker thread is unavailable'],
   ['ERR_RESTORE_INTERRUPTED', 'it lost leadership while restoring a backup'],
   ['ECONNREFUSED', 'connection refused'],
   ['ERR_CONNECTION_LOST', 'the connection was lost'],

@@ -82,6 +82,8 @@ it('fails a snapshot that a restore overtakes, and keeps its state if a backup i
   await runScript(`
     const backup = await persist(fsm.snapshot());
     const overtaken = fsm.snapshot();
+    await fsm.checkRestore(backup);
+    await assert.rejects(fsm.checkRestore([Buffer.alloc(4096)]), /not a SQLite database/);
     await fsm.restore(backup);
     await assert.rejects(persist(overtaken), /restore replaced/);
     await assert.rejects(fsm.restore([Buffer.alloc(4096, 'x')]), /not a database/);
@@ -94,6 +96,7 @@ it('returns the error of a bad statement, but throws when the disk is full', asy
     assert.match(apply(fsm, 12, 'nonsense').message, /syntax error/);
     assert.match(apply(fsm, 13, 'INSERT OR ROLLBACK INTO t VALUES (1, 1)').message, /UNIQUE/);
     assert.match(apply(fsm, 14, 'INSERT OR FAIL INTO t VALUES (2, 1), (1, 1)').message, /UNIQUE/);
+    assert.match(apply(fsm, 14, INSERT + '; ' + INSERT).message, /one statement/);
     assert.throws(() => fsm.query(INSERT, []), /readonly/);
     assert.equal(count(fsm), 1);
     fsm.db.exec('PRAGMA max_page_count = 10');

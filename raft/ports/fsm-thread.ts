@@ -2,12 +2,14 @@ import type { FSM } from './fsm.ts';
 
 /** What a node needs to know about an FSM that runs in another thread; see `newWorkerFSM`. */
 export interface FSMThread {
-  /** Why the FSM can no longer be used, or `null` while it can. */
-  readonly failure: Error | null;
+  /** Reserves the FSM for one node. Throws if it has failed, is closed or was reserved before. */
+  claim(): void;
   /** Calls `listener` once, when the thread stops or the FSM is closed. */
   onFailure(listener: (error: Error) => void): void;
   /** Closes the FSM, and ends the thread. */
   close(): Promise<void>;
+  /** Ends the thread without waiting for the FSM. */
+  terminate(): void;
 }
 
 const threads = new WeakMap<object, FSMThread>();

@@ -10,7 +10,7 @@ import { Effects } from '../core/effect.ts';
 import type { MainInput, PeerInput } from '../core/input.ts';
 import type { NodeState } from '../core/node-state.ts';
 import { stepMain, stepPeer } from '../core/step.ts';
-import { asError, ErrRaftShutdown } from '../errors.ts';
+import { asError, ErrRaftShutdown, hasCode } from '../errors.ts';
 import { failureOf } from '../failure.ts';
 import type { RaftNode } from '../node.ts';
 import type { NodeFailure } from '../node-status.ts';
@@ -49,7 +49,7 @@ import { UserRestores } from './snapshot/user-restore.ts';
 import { type LoadedNode, loadNode } from './startup/load-node.ts';
 
 /** How long a shutdown waits before rejecting with a list of unfinished work. */
-const SHUTDOWN_TIMEOUT_MS = 10_000;
+export const SHUTDOWN_TIMEOUT_MS = 10_000;
 
 /**
  * Starts, runs and stops one node. Its work is split into loops: serial tasks that, like Go's
@@ -448,7 +448,11 @@ export class NodeRunner implements NodeContext {
     // may batch its writes that way and drop unsent responses as soon as it is closed.
     if (hasFailed) await null;
     if (supportsClose(trans)) tasks.set('the transport', (async () => trans.close())());
-    await awaitShutdownTasks(this.clock, tasks, SHUTDOWN_TIMEOUT_MS);
+    await awaitShutdownTasks(this.clock, tasks, SHUTDOWN_TIMEOUT_MS).catch((error: unknown) => {
+      // A stuck FSM's thread would keep the process alive.
+      if (hasCode(error, 'ERR_SHUTDOWN_INCOMPLETE')) thread?.terminate();
+      throw error;
+    });
     // Callers receive the failures of their pending requests before the shutdown resolves.
     await nextTurn(this.clock);
   }

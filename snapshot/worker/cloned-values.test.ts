@@ -31,6 +31,11 @@ describe('a value that crosses to another thread', () => {
     expect(clone(new Error('failed', { cause: () => {} })).message).toBe('failed');
   });
 
+  it('keeps an error with a getter that throws', () => {
+    const getter = { get: () => JSON.parse(''), enumerable: true };
+    expect(clone(Object.defineProperty(new Error('failed'), 'row', getter)).message).toBe('failed');
+  });
+
   it('keeps the name of a DOMException, and the class of a RaftError', () => {
     expect(clone(AbortSignal.abort().reason).name).toBe('AbortError');
     expect(clone(new RaftError('ERR_SNAPSHOT', 'failed'))).toBeInstanceOf(RaftError);

@@ -30,10 +30,14 @@ function canClone(value: unknown): boolean {
 function propertiesOf(error: Error): PropertyDescriptorMap {
   const properties: PropertyDescriptorMap = {};
   for (const key of ['name', 'message', 'stack', ...Object.getOwnPropertyNames(error)]) {
-    const value: unknown = Reflect.get(error, key);
-    if (!canClone(value)) continue;
-    const enumerable = Object.prototype.propertyIsEnumerable.call(error, key);
-    properties[key] = { value, enumerable, writable: true, configurable: true };
+    try {
+      const value: unknown = Reflect.get(error, key);
+      serialize(value);
+      const enumerable = Object.prototype.propertyIsEnumerable.call(error, key);
+      properties[key] = { value, enumerable, writable: true, configurable: true };
+    } catch {
+      // The value cannot be cloned, or its getter has thrown.
+    }
   }
   return properties;
 }

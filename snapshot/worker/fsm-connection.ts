@@ -1,4 +1,5 @@
 import type { Transferable } from 'node:worker_threads';
+import { invalidArgument } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { BatchApplyError } from '../../raft/apply-failure.ts';
 import { asError, hasCode, wrapError } from '../../raft/errors.ts';
@@ -9,14 +10,14 @@ import { PrintedOutput } from './printed-output.ts';
 import type { HostRequest } from './protocol.ts';
 import type { WorkerThread } from './thread.ts';
 
-const CLOSED =
-  'the worker FSM is closed, by close() or by the shutdown of its node; ' +
-  'call newWorkerFSM() once for each newRaft()';
+const ONE_NODE = 'call newWorkerFSM() once for each newRaft()';
+const CLOSED = `the worker FSM is closed, by close() or by the shutdown of its node; ${ONE_NODE}`;
 
 /** The main thread's connection to an `FSMHost`: sends its requests, and tracks its lifetime. */
 export class FSMConnection implements FSMThread {
   readonly #thread: WorkerThread;
   readonly #output = new PrintedOutput();
+  #isClaimed = false;
   #failure: Error | null = null;
   #listener: ((error: Error) => void) | null = null;
   #closed: Promise<void> | null = null;
@@ -29,8 +30,10 @@ export class FSMConnection implements FSMThread {
     });
   }
 
-  get failure(): Error | null {
-    return this.#failure;
+  claim(): void {
+    if (this.#failure !== null) throw this.#failure;
+    if (this.#isClaimed) throw invalidArgument(`fsm was already passed to newRaft(); ${ONE_NODE}`);
+    this.#isClaimed = true;
   }
 
   onFailure(listener: (error: Error) => void): void {
@@ -55,6 +58,10 @@ export class FSMConnection implements FSMThread {
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
+  }
+
+  terminate(): void {
+    void this.#thread.terminate();
   }
 
   async #close(): Promise<void> {

@@ -1,4 +1,5 @@
 /** The worker thread's side of `newWorkerFSM`: makes all calls to the application's FSM. */
+import { setImmediate } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { assert } from '../../internal/assert.ts';
 import { invalidArgument } from '../../internal/checks.ts';
@@ -55,17 +56,35 @@ function encodeResponse(response: unknown): EncodedValue {
   }
 }
 
-function newReader(port: MessagePort): CountingReader {
+/** Passes a snapshot to an FSM method. Rejects if a read fails, even if the FSM ignores that. */
+async function readWith(
+  method: (reader: CountingReader) => unknown,
+  port: MessagePort,
+): Promise<void> {
   const main = new StreamClient(port);
+  const failures: unknown[] = [];
   let readBytes = 0;
+  let hasReturned = false;
   async function* read(): AsyncGenerator<Uint8Array> {
-    for await (const chunk of main.read()) {
+    for (;;) {
+      const chunk = await main.readChunk().catch((error: unknown) => {
+        // Nothing would handle the failure of a read that the FSM has abandoned.
+        if (hasReturned) return null;
+        failures.push(error);
+        throw error;
+      });
+      if (chunk === null) return;
       readBytes += chunk.length;
       yield chunk;
     }
   }
   const chunks = read();
-  return { count: () => readBytes, [Symbol.asyncIterator]: () => chunks };
+  try {
+    throwIfError(await method({ count: () => readBytes, [Symbol.asyncIterator]: () => chunks }));
+  } finally {
+    hasReturned = true;
+  }
+  if (failures.length > 0) throw failures[0];
 }
 
 async function persist(snapshot: FSMSnapshot, sinkID: string, port: MessagePort): Promise<void> {
@@ -121,7 +140,7 @@ export class FSMHost {
       case 'snapshot':
         return this.#exclusive(() => this.#snapshot(request.snapshotID));
       case 'restore':
-        return this.#exclusive(() => this.#restore(newReader(request.port)));
+        return this.#exclusive(() => this.#restore(request.port));
       case 'close':
         return this.#exclusive(() => this.#close());
       // As with an inline FSM, these run concurrently with commands.
@@ -130,14 +149,16 @@ export class FSMHost {
       case 'release':
         return this.#release(request.snapshotID);
       case 'checkRestore':
-        return this.#checkRestore(newReader(request.port));
+        return this.#checkRestore(request.port);
     }
   }
 
   /** Runs requests in their order of arrival, so that neither calls nor commands can starve. */
   #exclusive(work: () => Promise<HostResponse>): Promise<HostResponse> {
     const response = this.#queue.then(work);
-    this.#queue = response.catch(() => {});
+    // Let piscina send the response before the next request, which may block the thread.
+    const nextTurn = (): Promise<void> => setImmediate();
+    this.#queue = response.then(nextTurn, nextTurn);
     return response;
   }
 
@@ -216,9 +237,9 @@ export class FSMHost {
     return { results: [] };
   }
 
-  async #restore(reader: CountingReader): Promise<HostResponse> {
+  async #restore(port: MessagePort): Promise<HostResponse> {
     try {
-      throwIfError(await this.#fsm.restore(reader));
+      await readWith((reader) => this.#fsm.restore(reader), port);
     } catch (thrown) {
       this.#failure = asError(thrown);
       throw thrown;
@@ -227,8 +248,8 @@ export class FSMHost {
     return { results: [] };
   }
 
-  async #checkRestore(reader: CountingReader): Promise<HostResponse> {
-    throwIfError(await this.#fsm.checkRestore?.(reader));
+  async #checkRestore(port: MessagePort): Promise<HostResponse> {
+    await readWith((reader) => this.#fsm.checkRestore?.(reader), port);
     return { results: [] };
   }
 

@@ -42,6 +42,11 @@ export class StreamClient {
     return this.#readAll({ kind: 'read' });
   }
 
+  /** Resolves with `null` at the end of the data. */
+  readChunk(): Promise<Uint8Array | null> {
+    return this.#request({ kind: 'read' });
+  }
+
   async *readEntries(): AsyncGenerator<Log[]> {
     for await (const bytes of this.#readAll({ kind: 'readEntries' })) yield unpackEntries(bytes);
   }

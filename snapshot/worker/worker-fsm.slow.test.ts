@@ -20,6 +20,8 @@ import {
   type SnapshotStore,
 } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
+import { SHUTDOWN_TIMEOUT_MS } from '../../raft/runtime/node-runner.ts';
 import { typedFSM } from '../../typed.ts';
 import { newInmemSnapshotStore } from '../index.ts';
 import { newWorkerFSM } from './worker-fsm.ts';
@@ -145,6 +147,24 @@ describe('call', () => {
     expect([...results]).toEqual(['0,0']);
   });
 
+  it('does not hold back the response of the command that it waits for', async () => {
+    const flag = join(await temporaryDirectory(onTestFinished), 'continue');
+    const fsm = await start(`
+      async apply() {
+        announce('applying');
+        await sleep(200);
+      },
+      block() { while (!fs.existsSync(${JSON.stringify(flag)})); }`);
+    const { raft } = await startSoleVoter(fsm);
+    const applying = announced('applying');
+    const command = raft.apply(utf8('x'));
+    await applying;
+    const call = fsm.call('block');
+    await command;
+    writeFileSync(flag, '');
+    await call;
+  });
+
   it('fails only its caller', async () => {
     const fsm = await start(`
       echo: (value) => value,
@@ -213,6 +233,34 @@ describe('snapshots', () => {
     const bytes = await buffer((await snapshot.open()).reader);
     await raft.restore(backupMeta(bytes.length), Readable.from([bytes]));
     expect(await fsm.call('seen')).toEqual([[3_100_000, 12_742_320 + 21_000_000]]);
+  });
+
+  it('can be restored by an FSM that abandons a stalled read', async () => {
+    const fsm = await start(`async restore(reader) {
+      const chunks = reader[Symbol.asyncIterator]();
+      seen.push((await chunks.next()).value.length);
+      chunks.next();
+    }`);
+    async function* stalled() {
+      yield utf8('state');
+      await new Promise(() => {});
+    }
+    await fsm.restore(stalled());
+    for (const _ of [1, 2, 3]) expect(await fsm.call('seen')).toEqual([5]);
+    await fsm.close();
+  });
+
+  it('are not restored if the FSM ignores a failed read', async () => {
+    const fsm = await start(`async restore(reader) {
+      try { for await (const chunk of reader) seen.push(chunk.length); } catch {}
+    }`);
+    async function* corrupt() {
+      yield utf8('half');
+      throw new Error('CRC mismatch');
+    }
+    await expect(fsm.restore(corrupt())).rejects.toThrow('CRC mismatch');
+    await expect(fsm.call('seen')).rejects.toMatchObject({ code: 'ERR_FSM_WORKER' });
+    await fsm.close();
   });
 
   /** Writes slowly until a write fails. Like Go code, it does not await `cancel`. */
@@ -303,6 +351,24 @@ describe('the lifetime of a worker FSM', () => {
     expect(existsSync(closed)).toBe(true);
     const again = newRaft(config, fsm, store, store, snaps, transport);
     await expect(again).rejects.toThrow('call newWorkerFSM() once for each newRaft()');
+  });
+
+  it('belongs to one node', async () => {
+    const fsm = await start('');
+    await startSoleVoter(fsm);
+    await expect(startSoleVoter(fsm)).rejects.toThrow('already passed to newRaft()');
+  });
+
+  it('ends when the shutdown times out on a stuck FSM', async () => {
+    const fsm = await start('hang: () => new Promise(() => {})');
+    const clock: Clock = Object.assign(Object.create(systemClock), {
+      setTimer: (delayMs: number, fire: () => void) =>
+        systemClock.setTimer(delayMs === SHUTDOWN_TIMEOUT_MS ? 1 : delayMs, fire),
+    });
+    const { raft } = await startSoleVoter(fsm, { config: { clock } });
+    const call = fsm.call('hang').catch(({ code }) => code);
+    expect(await raft.shutdown().error()).toMatchObject({ code: 'ERR_SHUTDOWN_INCOMPLETE' });
+    expect(await call).toBe('ERR_FSM_WORKER');
   });
 
   it('stops a running node if it is closed', async () => {

@@ -162,7 +162,9 @@ class ForwardingFSM implements BatchingFSM {
     try {
       await this.#connection.send(newRequest(server.threadPort), [server.threadPort]);
     } finally {
-      await server.close();
+      const closed = server.close();
+      // As with an inline FSM, do not wait for a read that the FSM has abandoned.
+      if (streams.sink !== undefined) await closed;
     }
   }
 }

@@ -63,6 +63,16 @@ describe.each(Object.entries(PORTS))('a connection stream over %s', (_, listen) 
     await closed;
   });
 
+  it('closes after the last HTTP response, even if the client stays open', async () => {
+    const { client, server } = await connect();
+    http.createServer((_, response) => response.end('done')).emit('connection', server);
+    const closed = once(server, 'close');
+    client.write('GET / HTTP/1.1\r\nHost: peer\r\nConnection: close\r\n\r\n');
+    expect(String(await readAll(client))).toMatch(/done$/);
+    await closed;
+    client.destroy();
+  });
+
   it('lets an HTTP server time out an idle client', async () => {
     const { client, server, closed } = await connect();
     http.createServer().setTimeout(1).emit('connection', server);

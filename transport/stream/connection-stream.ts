@@ -39,6 +39,11 @@ class ConnectionStream extends Duplex {
     return onTimeout === undefined ? this : this.once('timeout', onTimeout);
   }
 
+  /** Closes the connection once all data is written. `node:http` would otherwise only half-close it. */
+  destroySoon(): void {
+    this.end(() => this.destroy());
+  }
+
   // `node:http` calls these on any stream. They do nothing, because the layer manages its sockets.
   readonly setKeepAlive = (): this => this;
   readonly setNoDelay = (): this => this;
@@ -99,7 +104,7 @@ class ConnectionStream extends Duplex {
  * The stream takes over the connection, so do not call the connection's methods afterward. `end()`
  * half-closes the connection, or closes it if it has no `endWriting` method. `destroy()` closes it,
  * after sending the remaining data if the stream has finished.
- * If the connection fails, the stream emits `error`. HTTP timeouts work as they do on a socket. The
+ * If the connection fails, the stream emits `error`. `setTimeout` works as it does on a socket. The
  * stream has no addresses: read them from the connection.
  *
  * Throws a `RaftError` (`ERR_INVALID_ARGUMENT`) if `connection` is not a `StreamConnection`.

@@ -26,8 +26,7 @@ export interface LoadedNode {
 export async function loadNode(dependencies: NodeDependencies): Promise<LoadedNode> {
   const { config, trans } = dependencies;
   assertNotWrapped(dependencies.fsm);
-  const threadFailure = fsmThreadOf(dependencies.fsm)?.failure;
-  if (threadFailure) throw threadFailure;
+  fsmThreadOf(dependencies.fsm)?.claim();
   if (config.noSnapshotRestoreOnStart && snapshotBuilderOf(dependencies.fsm) !== null) {
     throw invalidConfig(
       'noSnapshotRestoreOnStart cannot be combined with withSnapshotWorker(): a snapshot worker ' +
