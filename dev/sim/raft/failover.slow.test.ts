@@ -73,7 +73,8 @@ async function failover(
         const poll = (): void => {
           const next = cluster.newestLeader();
           if ((next?.raft?.currentTerm() ?? 0) > term) tookMs = scheduler.nowMs - FAULT_AT_MS;
-          else scheduler.schedule(1, poll);
+          // Afterward, the simulator transfers leadership on purpose.
+          else if (scheduler.nowMs < FAULT_AT_MS + WATCH_MS - 1) scheduler.schedule(1, poll);
         };
         poll();
       });

@@ -62,7 +62,7 @@ export interface SimulationResult {
   readonly isDecided: boolean;
   /** How many entries were committed. */
   readonly committed: number;
-  /** The newest term. */
+  /** The newest term at the end of the fault phase. */
   readonly newestTerm: number;
   /** The sequence numbers of the injected faults. */
   readonly faultNumbers: readonly number[];

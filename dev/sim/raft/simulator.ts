@@ -147,6 +147,7 @@ class Simulation {
     if (steps === undefined) await this.#until(() => false, durationMs);
     else await this.#until(() => this.#scheduler.eventsRun >= steps, steps);
     const loadedMs = this.#scheduler.nowMs;
+    const newestTerm = this.#checker.facts.newestTermLed;
     const phases = [this.#stopFaults, this.#recover, this.#idle, this.#close, this.#checkResults];
     const isDisaster = this.#options.script === undefined && this.#durable.endsInRecovery;
     for (const act of isDisaster ? [this.#recoverOne] : phases) {
@@ -164,7 +165,7 @@ class Simulation {
       acknowledged: this.#workload.applied,
       isDecided: this.#isDecided,
       committed: this.#checker.facts.committedUpTo,
-      newestTerm: this.#checker.facts.newestTermLed,
+      newestTerm,
       faultNumbers: this.#injector.faultNumbers,
       builds: this.#builders.counts,
       recoveryTimeouts: this.#longestWaitMs / this.#longestElectionTimeoutMs(),
