@@ -4,6 +4,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { assert } from '../../internal/assert.ts';
 import { invalidArgument } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
+import { fillYoungHeap } from '../../internal/gc.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
@@ -75,6 +76,7 @@ async function readWith(
       });
       if (chunk === null) return;
       readBytes += chunk.length;
+      fillYoungHeap(chunk.length);
       yield chunk;
     }
   }
@@ -185,6 +187,8 @@ export class FSMHost {
   }
 
   async #applyBatch(logs: readonly Log[]): Promise<HostResponse> {
+    // The node may have sent this batch before it learned of the failure.
+    if (this.#failure !== null) throw this.#failure;
     if (!isBatchingFSM(this.#fsm)) return await this.#applyEach(logs);
     try {
       const responses = await this.#fsm.applyBatch(logs.map(copyForFSM));

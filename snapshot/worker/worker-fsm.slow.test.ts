@@ -112,6 +112,21 @@ describe('commands', () => {
     expect(await fsm.call('seen')).toEqual([0, 2]);
   });
 
+  it('are not applied after a failure, even if their batches were already sent', async () => {
+    const fsm = await start(`
+      apply({ data }) {
+        if (data[0] === 100) throw new Error('poison');
+        if (data[0] > 100) seen.push(data[0]);
+      },
+      close() { throw new Error(\`applied [\${seen}]\`); }`);
+    const { raft } = await startSoleVoter(fsm, { config: { maxAppendEntries: 4 } });
+    const commands = Array.from({ length: 200 }, (_, byte) => raft.apply(Uint8Array.of(byte)));
+    const errors = await Promise.all(commands.map((command) => command.error()));
+    expect(errors.slice(0, 97)).toEqual(Array(97).fill(null));
+    expect(errors.slice(100)).toEqual(Array(100).fill(raft.fatal));
+    expect((await raft.shutdown().error())?.message).toBe('applied []');
+  });
+
   it('stop the node if applyBatch returns too few results', async () => {
     const fsm = await start('applyBatch: (logs) => (logs[0].type === 0 ? [] : logs)');
     const { raft } = await startSoleVoter(fsm);

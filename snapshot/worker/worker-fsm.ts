@@ -39,6 +39,19 @@ export type CallableMethods<T> = {
  *
  * @typeParam T the type of the FSM in the thread
  * @experimental
+ *
+ * @example
+ * ```ts
+ * import type { Raft } from 'quorate';
+ * import type { WorkerFSM } from 'quorate/worker';
+ *
+ * type Inventory = WorkerFSM<{ stockOf(item: string): number }>;
+ *
+ * async function readStock(raft: Raft, fsm: Inventory, item: string): Promise<number> {
+ *   await raft.readIndex(); // makes the read linearizable
+ *   return await fsm.call('stockOf', item);
+ * }
+ * ```
  */
 export interface WorkerFSM<T> extends BatchingFSM {
   /**

@@ -48,7 +48,7 @@ function measureSnapshots(placement: Placement, state: Command) {
       outcome,
       elections: await countElections(),
       'longest pause (ms)': Math.round(Math.max(...costs.map(({ pauseMs }) => pauseMs))),
-      'extra memory (MiB)': Math.round(Math.max(...costs.map(({ extraMiB }) => extraMiB))),
+      'extra MiB on each server': costs.map(({ extraMiB }) => Math.round(extraMiB)).join(' '),
     };
   });
 }

@@ -9,6 +9,7 @@ import { newTCPTransport } from '../../../transport/index.ts';
 import { newWorkerFSM } from '../../../worker.ts';
 import newState, { type Command } from './state.ts';
 
+const RSS_INTERVAL_MS = 20;
 const COMMAND = new Uint8Array(256);
 
 const [localID = '', address = '', directory = '', placement] = process.argv.slice(2);
@@ -22,7 +23,11 @@ const config = { ...defaultConfig(), localID, logger: silentLogger, trailingLogs
 const raft = await newRaft(config, fsm, store, store, snapshots, transport);
 
 const pauses = monitorEventLoopDelay({ resolution: 1 });
-let restingBytes = process.memoryUsage.rss();
+let restingBytes = 0;
+let peakBytes = 0;
+setInterval(() => {
+  peakBytes = Math.max(peakBytes, process.memoryUsage.rss());
+}, RSS_INTERVAL_MS);
 
 const operations = {
   bootstrap: (servers: Pick<Server, 'id' | 'address'>[]) => raft.bootstrapCluster({ servers }),
@@ -58,14 +63,14 @@ const operations = {
 
   startWatching() {
     restingBytes = process.memoryUsage.rss();
+    peakBytes = restingBytes;
     pauses.enable();
   },
 
   /** Returns the longest pause of the main thread, and the growth of the peak resident memory. */
   stopWatching() {
     pauses.disable();
-    const extraBytes = process.resourceUsage().maxRSS * 1024 - restingBytes;
-    return { pauseMs: pauses.max / 1e6, extraMiB: extraBytes / 2 ** 20 };
+    return { pauseMs: pauses.max / 1e6, extraMiB: (peakBytes - restingBytes) / 2 ** 20 };
   },
 };
 

@@ -39,7 +39,7 @@ export class EntryApplier {
   applyBatch(fsm: BatchingFSM, batch: readonly Log[]): MaybePromise<readonly unknown[]> {
     try {
       const responses = fsm.applyBatch(SHARES_ENTRIES in fsm ? batch : batch.map(copyLog));
-      return isPromiseLike(responses) ? this.#wrapRejection(batch, responses) : responses;
+      return isPromiseLike(responses) ? this.wrapRejection(batch, responses) : responses;
     } catch (thrown) {
       throw reportApplyFailure(batch, thrown, this.#logger);
     }
@@ -49,7 +49,7 @@ export class EntryApplier {
   applyOne(fsm: FSM, log: Log): unknown {
     try {
       const response = this.#dispatch(fsm, log);
-      return isPromiseLike(response) ? this.#wrapRejection([log], response) : response;
+      return isPromiseLike(response) ? this.wrapRejection([log], response) : response;
     } catch (thrown) {
       throw reportApplyFailure([log], thrown, this.#logger);
     }
@@ -75,7 +75,8 @@ export class EntryApplier {
     return isPromiseLike(stored) ? stored.then(() => undefined) : undefined;
   }
 
-  #wrapRejection<T>(logs: readonly Log[], pending: PromiseLike<T>): Promise<T> {
+  /** Reports a rejection as a failure to apply `logs`. */
+  wrapRejection<T>(logs: readonly Log[], pending: PromiseLike<T>): Promise<T> {
     return Promise.resolve(pending).catch((thrown: unknown) => {
       throw reportApplyFailure(logs, thrown, this.#logger);
     });

@@ -15,6 +15,7 @@ import {
   isBatchingFSM,
   isConfigurationStore,
 } from '../../ports/fsm.ts';
+import { fsmThreadOf } from '../../ports/fsm-thread.ts';
 import { isLogType, type Log, LogType } from '../../ports/log.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
 import type { Abortable } from '../../timeout.ts';
@@ -29,6 +30,10 @@ import { BarrierReads } from './barrier-reads.ts';
 import { EntryApplier } from './entry-applier.ts';
 
 const { LogCommand, LogBarrier, LogConfiguration } = LogType;
+
+/** The work that a worker FSM is given at once. Its calls and a shutdown wait behind that work. */
+const THREAD_BACKLOG_MS = 50;
+const MAX_BATCHES_AT_ONCE = 16;
 
 const CANCELLED_BY_RESTORE = 'snapshot cancelled because the FSM is restoring another snapshot';
 
@@ -105,6 +110,9 @@ export class FsmLoop {
   readonly #onProgress: () => void;
   readonly #fsm: FSM;
   readonly #maxBatch: number;
+  readonly #isInThread: boolean;
+  /** More than 1 only for a worker FSM whose commands are fast. */
+  #batchesAtOnce = 1;
   readonly #logger: Logger;
   readonly #telemetry: Telemetry;
   readonly #applier: EntryApplier;
@@ -150,6 +158,7 @@ export class FsmLoop {
     this.#readAhead = new ReadAhead(context.entries, dependencies.limits);
     this.#onProgress = onProgress;
     this.#fsm = dependencies.fsm;
+    this.#isInThread = fsmThreadOf(dependencies.fsm) !== null;
     this.barrierReads = new BarrierReads(context);
     this.#maxBatch = dependencies.config.maxAppendEntries;
     this.#logger = node.logger;
@@ -356,7 +365,7 @@ export class FsmLoop {
   #applyBatch(upTo = this.#enqueued): Promise<void> | undefined {
     if (this.#stopped !== null) return undefined;
     const first = this.#finished + 1;
-    const last = Math.min(upTo, this.#finished + this.#maxBatch);
+    const last = Math.min(upTo, this.#finished + this.#batchesAtOnce * this.#maxBatch);
     // An entry can commit before it is synced locally, but a database must never get ahead of the
     // local log.
     const writing = this.#context.durable && this.#context.untilSynced(last);
@@ -383,7 +392,39 @@ export class FsmLoop {
         `unrecognized log type: ${type}, of entry ${index}`,
       );
     }
-    return isBatchingFSM(this.#fsm) ? this.#applyAll(this.#fsm, logs) : this.#applyFrom(logs, 0);
+    if (!isBatchingFSM(this.#fsm)) return this.#applyFrom(logs, 0);
+    return this.#isInThread
+      ? this.#applyInThread(this.#fsm, logs)
+      : this.#applyAll(this.#fsm, logs);
+  }
+
+  /**
+   * Sends several batches to a worker FSM at once, because a round trip takes longer than a batch of
+   * fast commands. The thread applies them in order, and none after a failure.
+   */
+  async #applyInThread(fsm: BatchingFSM, logs: readonly Log[]): Promise<void> {
+    const { clock } = this.#context;
+    const startMs = clock.monotonicMs();
+    const sent = [];
+    for (let start = 0; start < logs.length; start += this.#maxBatch) {
+      const batch = logs.slice(start, start + this.#maxBatch);
+      const wanted = this.#applier.selectBatch(batch);
+      const results = Promise.resolve(wanted.length === 0 ? [] : fsm.applyBatch(wanted));
+      results.catch(() => {}); // Only the first failure is reported.
+      sent.push({ batch, wanted, results });
+    }
+    let lastMs = startMs;
+    for (const { batch, wanted, results } of sent) {
+      const responses = await this.#applier.wrapRejection(wanted, results);
+      const nowMs = clock.monotonicMs();
+      if (wanted.length > 0)
+        this.#telemetry.appliedBatch(wanted.length, batch.length, nowMs - lastMs);
+      lastMs = nowMs;
+      this.#finishBatch(batch, wanted, responses);
+    }
+    const fullBatchMs = ((lastMs - startMs) / logs.length) * this.#maxBatch;
+    const batches = Math.floor(THREAD_BACKLOG_MS / fullBatchMs);
+    this.#batchesAtOnce = Math.max(1, Math.min(batches, MAX_BATCHES_AT_ONCE));
   }
 
   /** Applies a batch in one call. */
