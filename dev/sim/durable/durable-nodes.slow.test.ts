@@ -22,7 +22,19 @@ it('reproduces a run with databases from its seed', async () => {
 });
 
 it('lets a node stop if it cannot stage a snapshot that is already stored', async () => {
-  const { violation, trace } = await runSimulation({ seed: 476146453, traceLines: 100_000 });
+  const { violation, trace } = await runSimulation({
+    seed: 16,
+    nodes: 3,
+    durableShare: 1,
+    faultIntervalMs: 80,
+    profile: {
+      readableSinks: false,
+      trailingLogs: 0,
+      snapshotThreshold: 1,
+      snapshotIntervalMs: 100,
+    },
+    traceLines: 100_000,
+  });
   expect(trace.join()).toMatch(/node failed, shutting down.*i\/o error, stage/);
   expect(violation).toBeNull();
 });
