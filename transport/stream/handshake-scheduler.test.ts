@@ -126,6 +126,56 @@ describe('handshake pacing', () => {
   });
 });
 
+describe('a backlog of members that give up and dial again', () => {
+  const MEMBERS = 200;
+  const PATIENCE_MS = 3000;
+  const ROUND_TRIP_MS = 5;
+  const SIGNATURE_MS = 10;
+
+  it.each([
+    ['one address', () => 'proxy'],
+    ['an address each', (member: number) => `host${member}`],
+  ])('is served at close to the full rate if they have %s', (_what, addressOf) => {
+    const { clock, scheduler, runUntil } = newHarness(256);
+    const connected = new Set<number>();
+    function dial(member: number): void {
+      const giveUpAtMs = clock.nowMs + PATIENCE_MS;
+      let [hasInput, isStarted] = [true, false];
+      const handshake: Handshake = {
+        source: addressOf(member),
+        get hasInput() {
+          return hasInput;
+        },
+        step() {
+          clock.nowMs += isStarted ? 1 : SIGNATURE_MS;
+          hasInput = false;
+          // The server finds out that a client has left only after it has answered.
+          if (clock.nowMs >= giveUpAtMs) scheduler.remove(handshake);
+          else if (isStarted) connected.add(member);
+          else {
+            clock.setTimer(ROUND_TRIP_MS, () => {
+              hasInput = true;
+              scheduler.wake();
+            });
+          }
+          const isAuthenticated = isStarted;
+          isStarted = true;
+          return isAuthenticated;
+        },
+        evict() {},
+        abort() {},
+      };
+      scheduler.add(handshake);
+      scheduler.wake();
+      clock.setTimer(PATIENCE_MS, () => void (connected.has(member) || dial(member)));
+    }
+    for (let member = 0; member < MEMBERS; member += 1) dial(member);
+    const idealMs = (MEMBERS * (SIGNATURE_MS + 1) * 1000) / TOTAL_MS_PER_SECOND;
+    runUntil(1.5 * idealMs);
+    expect(connected.size).toBe(MEMBERS);
+  });
+});
+
 describe('handshake quotas', () => {
   it('evicts the oldest handshake of the address that has the most', () => {
     const { evicted, add } = newHarness(4);

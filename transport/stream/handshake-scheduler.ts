@@ -60,8 +60,29 @@ class TimeBudget {
 
 interface Source {
   readonly budget: TimeBudget;
-  /** The handshakes in progress, oldest first, and the milliseconds that each has used. */
-  readonly handshakes: Map<Handshake, number>;
+  /** The handshakes, oldest first, and the milliseconds that each has used; `null` if not started. */
+  readonly handshakes: Map<Handshake, number | null>;
+}
+
+interface Candidate {
+  readonly source: Source;
+  readonly handshake: Handshake;
+  readonly isStarted: boolean;
+}
+
+/**
+ * Returns the address's next handshake with input: a started one, or else the newest. In a backlog,
+ * the clients of the oldest have already given up. Serving those would use up the budget, while the
+ * same clients' new attempts grow just as old.
+ */
+function candidateOf(source: Source): Candidate | undefined {
+  let newest: Handshake | undefined;
+  for (const [handshake, usedMs] of source.handshakes) {
+    if (!handshake.hasInput) continue;
+    if (usedMs !== null) return { source, handshake, isStarted: true };
+    newest = handshake;
+  }
+  return newest && { source, handshake: newest, isStarted: false };
 }
 
 /**
@@ -90,10 +111,10 @@ export class HandshakeScheduler {
   add(handshake: Handshake): void {
     const own = this.#sources.get(handshake.source) ?? {
       budget: new TimeBudget(SOURCE_MS_PER_SECOND),
-      handshakes: new Map<Handshake, number>(),
+      handshakes: new Map<Handshake, number | null>(),
     };
     this.#sources.set(handshake.source, own);
-    own.handshakes.set(handshake, 0);
+    own.handshakes.set(handshake, null);
     this.#count += 1;
 
     const nowMs = this.#clock.monotonicMs();
@@ -157,16 +178,19 @@ export class HandshakeScheduler {
     }
   }
 
-  /** Returns the oldest handshake with input from the address with the most budget left. */
-  #next(): { source: Source; handshake: Handshake } | undefined {
-    let next: { source: Source; handshake: Handshake } | undefined;
+  /**
+   * Returns a started handshake whose address has budget left, so that it finishes before its client
+   * gives up. Otherwise returns the next handshake of the address with the most budget left.
+   */
+  #next(): Candidate | undefined {
+    const nowMs = this.#clock.monotonicMs();
+    let next: Candidate | undefined;
     for (const source of this.#sources.values()) {
-      if (next && next.source.budget.availableAtMs <= source.budget.availableAtMs) continue;
-      for (const handshake of source.handshakes.keys()) {
-        if (!handshake.hasInput) continue;
-        next = { source, handshake };
-        break;
-      }
+      const candidate = candidateOf(source);
+      if (candidate === undefined) continue;
+      const { availableAtMs } = source.budget;
+      if (candidate.isStarted && availableAtMs <= nowMs) return candidate;
+      if (next === undefined || availableAtMs < next.source.budget.availableAtMs) next = candidate;
     }
     return next;
   }
