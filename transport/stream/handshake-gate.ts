@@ -10,9 +10,9 @@ import { joinHostPort } from './socket-address.ts';
 
 /**
  * The maximum number of bytes that TLS reads from an unauthenticated client. OpenSSL checks every
- * signature in a chain in one uninterruptible call, so the only way to limit that call's duration
- * is to limit the chain's size. Three RSA-4096 certificates and a post-quantum key share need about
- * 7 KiB.
+ * signature in a chain in one uninterruptible call. This limits the number of signatures, but not
+ * their cost: a crafted chain that fits still takes seconds. Three RSA-4096 certificates and a
+ * post-quantum key share need about 7 KiB.
  */
 export const MAX_HANDSHAKE_BYTES = 10 * 1024;
 
