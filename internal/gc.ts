@@ -2,6 +2,8 @@
 // collections would free them. By default V8 instead starts a full collection whenever a few tens
 // of megabytes of buffers have accumulated, at a cost that grows with the application's heap.
 
+import { isNodeJS } from './is-node-js.ts';
+
 const EXTERNAL_MEMORY_FLAG = '--external-memory-accounted-in-global-limit';
 /** V8 has no feature test for flags, and prints an error if it is given an unknown one. */
 const NODE_MAJORS_WITH_FLAG = [24, 25, 26];
@@ -50,14 +52,6 @@ export function tuneGC(): boolean {
     isTuned = true;
   }
   return isTuned;
-}
-
-function isNodeJS(): boolean {
-  const versions = globalThis.process?.versions;
-  // Bundlers can replace `process` with a stub.
-  if (versions === undefined || globalThis.process.getBuiltinModule === undefined) return false;
-  // These report a Node.js version too, but embed a different engine build.
-  return !('bun' in versions || 'deno' in versions || 'electron' in versions);
 }
 
 function supportsFlag(): boolean {

@@ -12,7 +12,7 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { newMux } from '../../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
-import { newTLSStreamLayer } from '../../transport/stream/tls-stream-layer.ts';
+import { newTLSStreamLayer, type TLSOptions } from '../../transport/stream/tls-stream-layer.ts';
 import { PROTOCOL_HEADER } from '../admin/protocol/frames.ts';
 import { RequestClient } from '../admin/protocol/request-client.ts';
 import { type ReplicatedMap, replicatedMap, startReplica } from './index.ts';
@@ -95,6 +95,27 @@ describe('startReplica', () => {
       await layer.close();
     }
     await Promise.all(replicas.map((replica) => replica.close()));
+  });
+
+  it('rejects a certificate that matches neither serverName nor its own address', async () => {
+    const listen = await freeAddress();
+    const credentials = await (await TestCA.create('replicas')).member({ names: ['raft'] });
+    const startWith = (tls: TLSOptions) =>
+      startReplica({
+        cluster: 'test',
+        id: 'a',
+        peers: { a: 'localhost:7400' },
+        listen,
+        data: join(directory, 'a'),
+        machine: replicatedMap<string, number>(),
+        tls,
+        logger: silentLogger,
+      });
+    await expect(startWith(credentials)).rejects.toMatchObject({
+      code: 'ERR_INVALID_CONFIG',
+      message: expect.stringContaining('expected a certificate for localhost'),
+    });
+    await (await startWith({ ...credentials, serverName: 'raft' })).close();
   });
 
   const map = replicatedMap<string, number>();

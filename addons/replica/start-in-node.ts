@@ -44,7 +44,14 @@ const node: Platform = {
       ? named(logger, 'raft-net')
       : newDefaultLogger('raft-net', undefined, config?.logLevel);
     const { newTLSStreamLayer } = await import('../../transport/stream/tls-stream-layer.ts');
-    return newTLSStreamLayer(listen, address || null, { logger: log, ...tls });
+    const layer = await newTLSStreamLayer(listen, address || null, { logger: log, ...tls });
+    try {
+      layer.checkAdvertisedHost();
+    } catch (error) {
+      await layer.close();
+      throw error;
+    }
+    return layer;
   },
   writeArchive,
   defaultAddresses,

@@ -18,7 +18,7 @@ import { durableMap, startReplica } from 'quorate/replica';
 import { newFileSnapshotStore } from 'quorate/snapshot';
 import { withSnapshotWorker } from 'quorate/snapshot/worker';
 import { newLMDBStore } from 'quorate/store/lmdb';
-import { newInmemTransport } from 'quorate/transport';
+import { newInmemTransport, newTLSStreamLayer } from 'quorate/transport';
 import { typedFSM } from 'quorate/typed';
 
 const TIMEOUT_MS = 60_000;
@@ -94,11 +94,23 @@ async function countInSnapshot(data: string): Promise<number> {
   return state.count;
 }
 
+/** Throws unless TLS is refused on Bun and Deno, and gets as far as the credentials elsewhere. */
+async function checkTLSSupport(): Promise<void> {
+  const isSupported = !('Bun' in globalThis || 'Deno' in globalThis);
+  const expected = isSupported ? 'ERR_INVALID_CONFIG' : 'ERR_UNSUPPORTED_PLATFORM';
+  const code = await newTLSStreamLayer('127.0.0.1:0', null, { ca: '', cert: '', key: '' }).then(
+    (layer) => layer.close(),
+    (error: unknown) => Object(error).code,
+  );
+  if (code !== expected) throw new Error(`expected ${expected} from TLS, got ${code}`);
+}
+
 /** Appends the two counts, or the error, to `$DATA/result`. */
 export async function serve(): Promise<void> {
   const data = env['DATA'];
   const report = (line: string) => appendFileSync(`${data}/result`, `${line}\n`);
   try {
+    await checkTLSSupport();
     const inMap = await countInMap(`${data}/replica`);
     report(`map ${inMap}, snapshot ${await countInSnapshot(`${data}/node`)}`);
   } catch (error) {

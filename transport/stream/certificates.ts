@@ -6,7 +6,7 @@ const DAY_MS = 86_400_000;
 /** How long before a certificate expires to start logging warnings. */
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
 /** How far the CA's clock may be ahead of the local clock. */
-const MAX_CLOCK_SKEW_MS = 300_000;
+export const MAX_CLOCK_SKEW_MS = 300_000;
 const PEM_CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 ]+-----/g;
 
 /**

@@ -1,25 +1,26 @@
 import type { X509Certificate } from 'node:crypto';
-import { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { catchRejection } from '../../internal/callbacks.ts';
 import { invalidConfig } from '../../internal/checks.ts';
+import { hasMethod } from '../../internal/type-guards.ts';
 import {
   type Chain,
   chainRejectionReason,
   describeCertificate,
   hasIssuerIn,
+  isSignedBy,
+  MAX_CLOCK_SKEW_MS,
+  parseCertificates,
   type TrustedCAs,
 } from './certificates.ts';
 import { MAX_HANDSHAKE_BYTES } from './handshake-gate.ts';
+import { checkNames } from './peer-certificate.ts';
+import { runTrialHandshake } from './trial-handshake.ts';
 
-const RECORD_HEADER_BYTES = 5;
-const RECORD_LENGTH_OFFSET = 3;
 /** Room for what a real client adds to the handshake, mainly the server name. */
 const HANDSHAKE_MARGIN_BYTES = 256;
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
-/** The type of the TLS record with which a server aborts a handshake (RFC 8446, section 5.1). */
-const ALERT_RECORD = 21;
 
 /** The checks that members apply to the names in each other's certificates. */
 interface NameChecks {
@@ -33,61 +34,19 @@ interface NameChecks {
 interface MemberCredentials extends NameChecks {
   readonly chain: Chain;
   readonly context: tls.SecureContextOptions;
+  readonly serverContext: tls.SecureContextOptions;
   readonly trustedCAs: TrustedCAs;
-}
-
-interface TrialHandshake {
-  /** `'OK'`, OpenSSL's error code, `'HANDSHAKE_FAILURE'`, or `null` if there is no result. */
-  readonly code: string | null;
-  /** Roughly how many bytes a client with these credentials sends before it is authenticated. */
-  readonly clientBytes: number;
-}
-
-/**
- * Runs an in-memory handshake, so that OpenSSL verifies a member's certificate against the member's
- * own CAs and CRLs. Only the first round trip runs, because Node does the rest asynchronously.
- */
-function verifyInHandshake(context: tls.SecureContextOptions): TrialHandshake {
-  const secureContext = tls.createSecureContext(context);
-  const sent: Buffer[] = [];
-  const newWire = () =>
-    new Duplex({
-      read() {},
-      write(chunk: Buffer, _encoding, done) {
-        sent.push(chunk);
-        done();
-      },
-    });
-  const [serverWire, clientWire] = [newWire(), newWire()];
-  let result: string | null = null;
-  const server = new tls.TLSSocket(serverWire, { isServer: true, secureContext });
-  const client = tls.connect({
-    socket: clientWire,
-    secureContext,
-    rejectUnauthorized: false,
-    checkServerIdentity: () => undefined,
-  });
-  client.once('secureConnect', () => {
-    result = client.authorized ? 'OK' : String(client.authorizationError);
-  });
-  for (const socket of [server, client]) socket.on('error', () => {});
-  const hello = Buffer.concat(sent.splice(0));
-  serverWire.emit('data', hello);
-  const reply = Buffer.concat(sent.splice(0));
-  if (reply[0] === ALERT_RECORD) result = 'HANDSHAKE_FAILURE';
-  else clientWire.emit('data', reply);
-  for (const socket of [server, client]) socket.destroy();
-  // Estimate the client's remaining bytes from the server's reply. Apart from its first record, the
-  // ServerHello, it holds what a client would send: the chain, a signature and a Finished message.
-  const skippedBytes =
-    reply.length === 0 ? 0 : RECORD_HEADER_BYTES + reply.readUInt16BE(RECORD_LENGTH_OFFSET);
-  return { code: result, clientBytes: hello.length + reply.length - skippedBytes };
 }
 
 function remedyFor(code: string, { trustedCAs: { members } }: MemberCredentials): string {
   if (code === 'HANDSHAKE_FAILURE') return 'use a key that TLS 1.3 supports, such as RSA or P-256';
   if (code === 'CERT_REVOKED') return 'issue a new certificate';
-  if (code === 'INVALID_PURPOSE') return 'issue one for both server and client authentication';
+  if (code === 'INVALID_PURPOSE' || code === 'CERT_REJECTED') {
+    return (
+      'the certificate and its CAs must allow both server and client authentication, ' +
+      'and its key usage must include digital signatures'
+    );
+  }
   if (code === 'CRL_HAS_EXPIRED') return 'pass a current CRL';
   if (code === 'CRL_NOT_YET_VALID') return "check this machine's clock and the CA's";
   const hasIntermediateAnchor = members.some((ca) => !hasIssuerIn(ca, members));
@@ -111,15 +70,42 @@ function certificateMismatch(expected: string, got: X509Certificate): Error {
   return invalidConfig(`expected a certificate for ${expected}, got ${describeCertificate(got)}`);
 }
 
+/** True if there is any host for which a client would accept the certificate. */
+function hasHostName(certificate: X509Certificate): boolean {
+  const { subject, subjectaltname = '' } = certificate.toLegacyObject();
+  const altNames = subjectaltname.split(', ').map((name) => name.replace(/^[^:]*:/, ''));
+  const names = [altNames, subject?.CN ?? []].flat();
+  return names.some((name) => matches(name.replace('*', 'x'), certificate));
+}
+
+/** Throws if a certificate in the chain starts later than a difference in clocks can explain. */
+function checkValidSoon({ context, trustedCAs }: MemberCredentials): void {
+  const presented = parseCertificates(String(context.cert));
+  const signers = trustedCAs.members.filter((ca) => isSignedBy(presented, [ca]));
+  const early = [...presented, ...signers].find(
+    ({ validFrom }) => Date.parse(validFrom) > Date.now() + MAX_CLOCK_SKEW_MS,
+  );
+  if (early === undefined) return;
+  const got = describeCertificate(early);
+  throw invalidConfig(`expected a certificate that is already valid, got ${got}`);
+}
+
 /** Throws unless two members with these credentials could connect to each other. */
 export function checkMemberCredentials(credentials: MemberCredentials): void {
-  const { chain, context, serverName } = credentials;
-  const { code, clientBytes } = verifyInHandshake(context);
-  if (code !== 'OK') {
+  const { chain, context, serverContext, serverName } = credentials;
+  try {
+    checkNames(chain.own);
+  } catch (cause) {
+    throw invalidConfig('cert has a subject or issuer that is not text: issue a new one', {
+      cause,
+    });
+  }
+  const { errorCodes, clientBytes } = runTrialHandshake(context, serverContext);
+  for (const code of errorCodes) {
     const reason = chainRejectionReason(chain, Date.now());
     if (reason !== null) throw invalidConfig(reason);
-    // The check above tolerates a CA whose clock is slightly ahead.
-    if (code !== null && code !== 'CERT_NOT_YET_VALID') {
+    if (code === 'CERT_NOT_YET_VALID') checkValidSoon(credentials);
+    else {
       const problem = `${code} (${describeCertificate(chain.own)})`;
       const remedy = remedyFor(code, credentials);
       throw invalidConfig(`members would reject this certificate with ${problem}: ${remedy}`);
@@ -132,8 +118,8 @@ export function checkMemberCredentials(credentials: MemberCredentials): void {
         `certificate chain needs about ${handshakeBytes}: use a shorter certificate chain`,
     );
   }
-  // The handshake verified the certificate only for server authentication. A certificate without
-  // the extended key usage extension is valid for any purpose.
+  // OpenSSL reports only its last error, so a certificate that is about to become valid hides a
+  // wrong usage. Without the extended key usage extension, a certificate is valid for any purpose.
   const usages = chain.own.keyUsage ?? [SERVER_AUTH, CLIENT_AUTH];
   if (!usages.includes(SERVER_AUTH) || !usages.includes(CLIENT_AUTH)) {
     throw certificateMismatch('both server and client authentication', chain.own);
@@ -141,16 +127,37 @@ export function checkMemberCredentials(credentials: MemberCredentials): void {
   if (serverName !== undefined && !matches(serverName, chain.own)) {
     throw certificateMismatch(serverName, chain.own);
   }
+  if (serverName === undefined && !hasHostName(chain.own)) {
+    throw invalidConfig(
+      'members verify the host that they dial, but this certificate matches no host ' +
+        `(${describeCertificate(chain.own)}): issue one with a DNS name or an IP address ` +
+        'as a subject alternative name',
+    );
+  }
+  if (hasMethod(askAllowedNames(chain.own, credentials), 'then')) {
+    throw invalidConfig('allowedNames must return true or false, got a promise');
+  }
 }
 
-function isAllowed(certificate: X509Certificate, { allowedNames = [] }: NameChecks): boolean {
+/** Throws if members that dial `host` would reject the certificate's names. */
+export function checkDialedHost(own: X509Certificate, checks: NameChecks, host: string): void {
+  if (checks.serverName !== undefined || matches(host, own)) return;
+  throw invalidConfig(
+    `expected a certificate for ${host}, which the other members dial, got ` +
+      `${describeCertificate(own)}: add that host to it, or set serverName to a name that all ` +
+      'member certificates share',
+  );
+}
+
+/** Returns what `allowedNames` says about a certificate. Only `true` allows it. */
+function askAllowedNames(certificate: X509Certificate, { allowedNames = [] }: NameChecks): unknown {
   if (typeof allowedNames !== 'function') {
     return allowedNames.some((name) => matches(name, certificate));
   }
   try {
     const result: unknown = allowedNames(certificate.toLegacyObject());
     catchRejection(result);
-    return result === true;
+    return result;
   } catch {
     return false;
   }
@@ -168,10 +175,8 @@ export function checkRenewedNames(
   host: string,
 ): void {
   if (renewed.raw.equals(old.raw)) return;
-  if (isAllowed(old, checks) && !isAllowed(renewed, checks)) {
+  if (askAllowedNames(old, checks) === true && askAllowedNames(renewed, checks) !== true) {
     throw certificateMismatch('one of allowedNames', renewed);
   }
-  if (checks.serverName === undefined && matches(host, old) && !matches(host, renewed)) {
-    throw certificateMismatch(host, renewed);
-  }
+  if (matches(host, old)) checkDialedHost(renewed, checks, host);
 }

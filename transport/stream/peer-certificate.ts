@@ -40,7 +40,7 @@ function certificateInSession(socket: tls.TLSSocket): X509Certificate | undefine
 }
 
 /** Throws unless all subject and issuer attributes are strings. */
-function checkNames(certificate: X509Certificate): void {
+export function checkNames(certificate: X509Certificate): void {
   const [signed] = parseDER({ content: certificate.raw }).flatMap(parseDER);
   const fields = signed === undefined ? [] : parseDER(signed);
   const [, , issuer, , subject] = fields.filter(({ tag }) => tag !== VERSION_TAG);

@@ -133,7 +133,7 @@ function parseCAs({ ca, cert, readerCA }: TLSOptions): TrustedCAs {
 export function buildServerContext({
   context,
   readerCA = [],
-}: CheckedOptions): tls.SecureContextOptions {
+}: Pick<CheckedOptions, 'context' | 'readerCA'>): tls.SecureContextOptions {
   return { ...context, ca: [context.ca ?? [], readerCA].flat() };
 }
 
@@ -185,7 +185,10 @@ export function resolveTLSOptions(given: TLSOptions, role: TLSRole = 'member'): 
     serverName,
     allowedNames,
   };
-  if (role === 'member') checkMemberCredentials({ ...trust, context, chain });
+  if (role === 'member') {
+    const serverContext = buildServerContext({ context, readerCA });
+    checkMemberCredentials({ ...trust, context, serverContext, chain });
+  }
   return { ...trust, context, chain, expiry, minVersion, handshakeTimeout, logger };
 }
 

@@ -3,6 +3,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { catchRejection } from '../../internal/callbacks.ts';
 import { checkObject } from '../../internal/checks.ts';
+import { isNodeJS } from '../../internal/is-node-js.ts';
 import type { ComponentLogger } from '../../internal/log/component-logger.ts';
 import { rateLimitLogs } from '../../internal/log/component-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
@@ -22,6 +23,7 @@ import { catchListenerErrors } from './catch-listener-errors.ts';
 import { isMemberChain, isSignedBy, type TrustedCAs, watchExpiry } from './certificates.ts';
 import { HandshakeGate } from './handshake-gate.ts';
 import { hostLookup } from './host-lookup.ts';
+import { checkDialedHost } from './member-credentials.ts';
 import { describePeer, MAX_QUOTED_LENGTH, verifiedPeerCertificate } from './peer-certificate.ts';
 import type { TLSOptions } from './read-tls-options.ts';
 import { Reconnector, trustOf } from './reconnector.ts';
@@ -230,6 +232,15 @@ export class TLSStreamLayer implements StreamLayer {
     if (this.#reconnector.update(trustOf(options))) this.#gate.abortHandshakes();
   }
 
+  /**
+   * Throws `ERR_INVALID_CONFIG` if a member that dials the advertised address would reject this
+   * certificate's names. The layer itself cannot know whether members dial that address.
+   * @internal
+   */
+  checkAdvertisedHost(): void {
+    checkDialedHost(this.#options.chain.own, this.#options, splitHostPort(this.#address).host);
+  }
+
   /** Logs to `logger` unless the options specified one. A node calls this when it starts. */
   useLogger(logger: Logger): void {
     this.#logger.useLogger(logger);
@@ -315,7 +326,8 @@ export class TLSStreamLayer implements StreamLayer {
  * Rejects with the system error if binding fails, or with a `RaftError`: `ERR_INVALID_CONFIG` for
  * unknown or invalid options, or for credentials with which two members could not connect to each
  * other (both checked before binding), `ERR_NOT_ADVERTISABLE` if the advertised address would
- * be a wildcard, or `ERR_OPEN_FILE_LIMIT` if the file descriptor limit is too low.
+ * be a wildcard, `ERR_OPEN_FILE_LIMIT` if the file descriptor limit is too low, or
+ * `ERR_UNSUPPORTED_PLATFORM` on a runtime other than Node.js.
  *
  * @param bindAddr `host:port` or `[ipv6]:port`; port 0 lets the system choose
  * @param advertise the address that peers dial; `null` uses the bound address
@@ -339,6 +351,15 @@ export async function newTLSStreamLayer(
   options: TLSOptions,
   role: TLSRole = 'member',
 ): Promise<TLSStreamLayer> {
+  // The layer relies on undocumented behavior of Node's `tls` module. With their own versions of
+  // it, Deno accepts revoked certificates, and Bun accepts no connections.
+  if (!isNodeJS()) {
+    throw new RaftError(
+      'ERR_UNSUPPORTED_PLATFORM',
+      'TLS requires Node.js, because quorate cannot verify peers reliably on other runtimes ' +
+        'such as Bun, Deno and Electron: run this program with Node.js',
+    );
+  }
   const settings = resolveTLSOptions(options, role);
   const server = tls.createServer({
     ...socketOptions,

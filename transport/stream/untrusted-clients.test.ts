@@ -120,8 +120,10 @@ describe('TLS peer verification in both directions', () => {
     ['a promise', () => Promise.reject(new Error('later'))],
     ['string', () => 'no'],
     ['undefined', () => {}],
-  ])('rejects the peer if allowedNames returns %s', async (got, allowedNames) => {
-    const texts = await rejectionErrors(trustedCA.issue(), { allowedNames });
+  ])('rejects the peer if allowedNames returns %s', async (got, answer) => {
+    const allowedNames = ({ subject }: tls.PeerCertificate) => subject.CN !== 'peer' || answer();
+    const peer = trustedCA.issue({ subject: nameOf(der(0x0c, 'peer')) });
+    const texts = await rejectionErrors(peer, { allowedNames });
     expect(texts).toEqual(both(`expected allowedNames to return true or false, got ${got}`));
   });
 
