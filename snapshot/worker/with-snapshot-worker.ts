@@ -70,7 +70,10 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
     throw wrapError('ERR_SNAPSHOT_WORKER', `${failure} in the worker thread`, error);
   }
   setSnapshotBuilder(fsm, new WorkerBuilder(thread, fsm));
-  unusedThreads.register(fsm, thread);
+  unusedThreads.register(fsm, thread, thread);
+  // The registry retains the thread, and the stack trace of a stopped thread's failure can retain
+  // the FSM, which would then never be collected.
+  void thread.stopped.then(() => unusedThreads.unregister(thread));
   return fsm;
 }
 

@@ -15,7 +15,7 @@ export function collectGarbage(): void {
 }
 
 /** Returns memory and handle usage after a full garbage collection. */
-export async function memory(): Promise<object> {
+export async function memory() {
   // Some memory is freed only one event loop iteration after its owner is collected.
   for (let round = 0; round < 4; round += 1) {
     collectGarbage();
@@ -28,4 +28,15 @@ export async function memory(): Promise<object> {
     .eventNames()
     .reduce((sum, name) => sum + process.listenerCount(name), 0);
   return { heapUsed, external, sockets, resources: resources.length, listeners };
+}
+
+/** Collects garbage for up to five seconds, and returns for each reference whether it is gone. */
+export async function areCollected(references: readonly WeakRef<object>[]): Promise<boolean[]> {
+  const areGone = () => references.map((reference) => reference.deref() === undefined);
+  for (let round = 0; round < 50 && areGone().includes(false); round += 1) {
+    // `deref` keeps its result alive until the next turn.
+    await sleep(100);
+    collectGarbage();
+  }
+  return areGone();
 }
