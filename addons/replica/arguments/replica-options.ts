@@ -60,8 +60,15 @@ export function buildRaftConfig(
   { config = {}, logger }: Pick<AllReplicaOptions<never>, 'config' | 'logger'>,
 ): Config {
   const { logLevel = 'WARN', maxCommandSize = MIN_COMMAND_BYTES } = config;
-  // Followers serve reads, so they must learn of commits immediately.
-  const all = { ...defaultConfig(), eagerCommit: true, ...config, localID: id };
+  const all = {
+    ...defaultConfig(),
+    // Followers serve reads, so they must learn of commits immediately.
+    eagerCommit: true,
+    // A meter would keep the legacy metric names of every former member.
+    noLegacyTelemetry: true,
+    ...config,
+    localID: id,
+  };
   validateConfig(all);
   if (maxCommandSize < MIN_COMMAND_BYTES) {
     const text = `config.maxCommandSize must be at least ${MIN_COMMAND_BYTES}, got ${maxCommandSize}`;
