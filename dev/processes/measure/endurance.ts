@@ -1,13 +1,14 @@
 /**
- * A soak test that applies a busy day's worth of commands with frequent snapshots:
- * `node dist/dev/processes/measure/endurance.js [--applies 10000000]`. Prints the leader's resource
- * usage and fails if it grows. Short runs fail because the log grows for the first million
- * commands.
+ * A soak test: `node dist/dev/processes/measure/endurance.js [--rounds 400] [--applies 10000000]`.
+ * It first replaces members, diskless workers and jobs, each with a new ID, and then applies a busy
+ * day's worth of commands with frequent snapshots. Prints the leader's resource usage and fails if
+ * it grows. Short runs fail because the log grows for the first million commands.
  */
 import { join } from 'node:path';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
 import { check, parseIntegerFlags, runCheck } from '../command-line.ts';
 import { directorySizeBytes } from '../faults/small-disk.ts';
+import { MAX_CHURN_GROWTH, startChurn } from './churn.ts';
 
 const SAMPLES = 20;
 const KEYS = 10_000;
@@ -53,9 +54,9 @@ async function takeSample(cluster: ProcessCluster, leader: string): Promise<Samp
 }
 
 /** Skips the first quarter as warm-up. Compares minimums, because snapshots cause spikes. */
-function checkGrowth(samples: readonly Sample[]): void {
+function checkGrowth(samples: readonly Sample[], maxGrowth: Sample): void {
   const quarter = samples.length / 4;
-  for (const [metric, limit] of Object.entries(MAX_GROWTH)) {
+  for (const [metric, limit] of Object.entries(maxGrowth)) {
     const least = (some: readonly Sample[]) => Math.min(...some.map((seen) => seen[metric] ?? 0));
     const before = least(samples.slice(quarter, 2 * quarter));
     const after = least(samples.slice(2 * quarter));
@@ -80,8 +81,34 @@ async function write(cluster: ProcessCluster, leader: string, count: number): Pr
   await Promise.all(Array.from({ length: WRITERS }, writer));
 }
 
+/** Alternates between `work` and `sample`, and prints each sample. */
+async function takeSamples(work: () => Promise<void>, sample: () => Promise<Sample>) {
+  const samples: Sample[] = [];
+  while (samples.length < SAMPLES) {
+    await work();
+    const seen = await sample();
+    samples.push(seen);
+    const figures = Object.entries(seen).map(([metric, value]) => `${value.toFixed(1)} ${metric}`);
+    console.log(`${samples.length} of ${SAMPLES}: ${figures.join(', ')}`);
+  }
+  return samples;
+}
+
+async function checkChurn(rounds: number): Promise<void> {
+  const churn = await startChurn();
+  try {
+    const work = async () => {
+      for (let done = 0; done < rounds / SAMPLES; done += 1) await churn.round();
+    };
+    checkGrowth(await takeSamples(work, churn.sample), MAX_CHURN_GROWTH);
+  } finally {
+    await churn.close();
+  }
+}
+
 await runCheck('endurance', async () => {
-  const { applies } = parseIntegerFlags({ applies: 10_000_000 });
+  const { applies, rounds } = parseIntegerFlags({ applies: 10_000_000, rounds: 400 });
+  await checkChurn(rounds);
   const specs = Object.entries(TIMEOUT_MS).map(([id, ms]): NodeSpec => {
     const timeouts = { heartbeatTimeout: ms, electionTimeout: ms, leaderLeaseTimeout: ms };
     return { id, kind: 'ts', config: { ...CONFIG, ...timeouts } };
@@ -89,20 +116,11 @@ await runCheck('endurance', async () => {
   const cluster = await ProcessCluster.started(specs);
   try {
     const leader = await cluster.leader();
-    const samples: Sample[] = [];
-    while (samples.length < SAMPLES) {
-      await write(cluster, leader, Math.ceil(applies / SAMPLES));
-      const seen = await takeSample(cluster, leader);
-      samples.push(seen);
-      const figures = Object.entries(seen).map(
-        ([metric, value]) => `${value.toFixed(1)} ${metric}`,
-      );
-      console.log(`${samples.length} of ${SAMPLES}: ${figures.join(', ')}`);
-    }
-    checkGrowth(samples);
+    const work = () => write(cluster, leader, Math.ceil(applies / SAMPLES));
+    checkGrowth(await takeSamples(work, () => takeSample(cluster, leader)), MAX_GROWTH);
     const { count } = await cluster.waitForConvergence();
     check(Number(count) >= applies, `${count} of ${applies} commands were applied`);
-    return `${count} commands with no resource growth`;
+    return `${rounds} rounds of churn and ${count} commands with no resource growth`;
   } finally {
     await cluster.close();
   }
