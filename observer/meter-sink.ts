@@ -1,5 +1,6 @@
 import { catchRejection, requireSync } from '../internal/callbacks.ts';
-import type { ServerID } from '../raft/configuration.ts';
+import { setBounded } from '../internal/set-bounded.ts';
+import { MAX_SERVERS, type ServerID } from '../raft/configuration.ts';
 import {
   type Counter,
   METRICS,
@@ -76,7 +77,7 @@ class MeterInstruments {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
       peer = { labels: { peer_id: id }, legacy: new Map() };
-      this.#peers.set(id, peer);
+      setBounded(this.#peers, id, peer, MAX_SERVERS);
     }
     write(value, peer.labels);
     if (!this.#hasLegacyNames) return;

@@ -20,3 +20,12 @@ it('measures an outage from the first to the last failed heartbeat', async () =>
   fail();
   expect([...failures.durationsMs()]).toEqual([['b', 0]]);
 });
+
+it('does not remember every server that has failed to join', () => {
+  const failures = new HeartbeatFailures(newVirtualClock());
+  for (let i = 0; i <= 1000; i += 1) {
+    const lastContact = new Date(0);
+    failures.observe({ kind: 'FailedHeartbeatObservation', peerID: `s${i}`, lastContact });
+  }
+  expect([failures.has('s0'), failures.has('s1')]).toEqual([false, true]);
+});

@@ -1,5 +1,7 @@
 import type { ObservationData, ServerID } from '../../index.ts';
+import { setBounded } from '../../internal/set-bounded.ts';
 import type { Clock } from '../../internal/time/clock.ts';
+import { MAX_SERVERS } from '../../raft/internal.ts';
 
 interface Failures {
   readonly firstMs: number;
@@ -23,7 +25,8 @@ export class HeartbeatFailures {
     if (data.kind === 'FailedHeartbeatObservation') {
       const lastMs = this.#clock.monotonicMs();
       const firstMs = this.#failures.get(data.peerID)?.firstMs ?? lastMs;
-      this.#failures.set(data.peerID, { firstMs, lastMs });
+      // No `PeerObservation` follows for a server that fails to join.
+      setBounded(this.#failures, data.peerID, { firstMs, lastMs }, MAX_SERVERS);
     }
     if (data.kind === 'ResumedHeartbeatObservation') this.#failures.delete(data.peerID);
     if (data.kind === 'PeerObservation') this.#failures.delete(data.peer.id);

@@ -152,7 +152,7 @@ export class Leadership {
   readonly removedPeers = new Set<Progress>();
   /** Servers that are being added or promoted, by ID. */
   readonly catchUps = new Map<ServerID, CatchUp>();
-  /** The match indexes reached by aborted catch-ups, by server ID. */
+  /** The match indexes reached by the most recent aborted catch-ups, by server ID. */
   readonly abortedCatchUps = new Map<ServerID, number>();
   /** A follower's list of former members may be incomplete, so a no-op must repeat it. */
   mustAnnounce = false;

@@ -6,6 +6,7 @@ import { newDeferred } from '../../internal/deferred.ts';
 import { supportsLogger } from '../../internal/log/component-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { setBounded } from '../../internal/set-bounded.ts';
 import { type Clock, checkClock, systemClock } from '../../internal/time/clock.ts';
 import { assertString, optional } from '../../internal/validators.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
@@ -248,11 +249,7 @@ export class MessageStreamLayer implements StreamLayer {
 
   #removePeer(peer: RemoteLayer, reason: Error): void {
     this.#peers.delete(peer);
-    this.#disconnectReasons.delete(peer.address);
-    this.#disconnectReasons.set(peer.address, reason);
-    const [oldest] = this.#disconnectReasons.keys();
-    if (this.#disconnectReasons.size > MAX_DISCONNECT_REASONS && oldest !== undefined)
-      this.#disconnectReasons.delete(oldest);
+    setBounded(this.#disconnectReasons, peer.address, reason, MAX_DISCONNECT_REASONS);
   }
 }
 

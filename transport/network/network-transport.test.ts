@@ -132,6 +132,15 @@ describe('NetworkTransport connections', () => {
     expect(transport.decodePeer(transport.encodePeer('id', 'a:1'))).toBe('localhost:11111');
   });
 
+  it('caches the addresses of only the most recent servers', async () => {
+    const serverAddr = async () => 'found:1';
+    const transport = await newTransport({ serverAddressProvider: { serverAddr } });
+    const addressOf = (id: string) => transport.decodePeer(transport.encodePeer(id, 'given:1'));
+    for (let i = 0; i <= 2000; i += 1) addressOf(`s${i}`);
+    await serverAddr();
+    expect([addressOf('s0'), addressOf('s1')]).toEqual(['given:1', 'found:1']);
+  });
+
   // Covers S185, test 127
   it('delivers heartbeats to the handler instead of the consumer', async () => {
     const caller = await newTransport();

@@ -11,10 +11,11 @@ import {
 import type { Logger } from '../../internal/log/logger.ts';
 import type { TimeFormat } from '../../internal/msgpack/encode.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { setBounded } from '../../internal/set-bounded.ts';
 import { type Clock, checkClock, systemClock } from '../../internal/time/clock.ts';
 import { assertIndex, withCode } from '../../internal/validators.ts';
 import { checkComponents } from '../../raft/arguments.ts';
-import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+import { MAX_SERVERS, type ServerAddress, type ServerID } from '../../raft/configuration.ts';
 import {
   ErrPipelineReplicationNotSupported,
   ErrPipelineShutdown,
@@ -81,6 +82,9 @@ import {
 
 const assertSetting = withCode('ERR_INVALID_CONFIG', assertIndex);
 
+/** Enough for the current members and as many former ones. */
+const MAX_CACHED_ADDRESSES = 2 * MAX_SERVERS;
+
 /** Resolves server addresses through an optional `ServerAddressProvider`. */
 class AddressResolver {
   readonly #provider: ServerAddressProvider | undefined;
@@ -107,7 +111,7 @@ class AddressResolver {
       const found = this.#provider.serverAddr(id);
       if (!isPromiseLike(found)) return found;
       return found.then((address) => {
-        this.#cache.set(id, address);
+        setBounded(this.#cache, id, address, MAX_CACHED_ADDRESSES);
         return address;
       }, failed);
     } catch (error) {

@@ -3,6 +3,7 @@ import type { LookupFunction } from 'node:net';
 import { onAbort } from '../../internal/abort.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { setBounded } from '../../internal/set-bounded.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { asError, hasCode } from '../../raft/errors.ts';
 
@@ -92,10 +93,7 @@ export class HostLookup {
   async #query(name: string): Promise<LookupAddress[]> {
     try {
       const found = await this.#system(name);
-      this.#cache.delete(name);
-      this.#cache.set(name, found);
-      const [oldest = name] = this.#cache.keys();
-      if (this.#cache.size > MAX_CACHED_NAMES) this.#cache.delete(oldest);
+      setBounded(this.#cache, name, found, MAX_CACHED_NAMES);
       return found;
     } catch (error) {
       // Only ENOTFOUND is authoritative; keep the cached addresses on any other error.

@@ -1,4 +1,5 @@
 import type { NodeStatus, ServerID } from '../../../index.ts';
+import { setBounded } from '../../../internal/set-bounded.ts';
 import { hasMethod } from '../../../internal/type-guards.ts';
 import type { Meter, MetricLabels } from '../../../observer/index.ts';
 import type { Progress } from '../diagnosis/health-check.ts';
@@ -117,10 +118,7 @@ export function registerGauges(meter: Meter, id: ServerID, source: Source): void
   const known = sourcesOf.get(meter);
   const sources = known ?? new Map<ServerID, Source>();
   sourcesOf.set(meter, sources);
-  sources.delete(id);
-  sources.set(id, source);
-  const [oldest = ''] = sources.keys();
-  if (sources.size > MAX_SERVERS) sources.delete(oldest);
+  setBounded(sources, id, source, MAX_SERVERS);
   if (known !== undefined) return;
   try {
     for (const [name, gauge] of Object.entries(GAUGES)) {

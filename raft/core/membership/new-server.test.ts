@@ -37,6 +37,8 @@ import {
 import { ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
+import { Effects } from '../effect.ts';
+import { finishCatchUp } from './new-server.ts';
 
 function failure(text: RegExp) {
   const message = expect.stringMatching(text);
@@ -90,6 +92,16 @@ describe('a new voter', () => {
       first: 2,
       last: 2,
     });
+  });
+
+  it('displaces the oldest aborted catch-up once the leader remembers too many', () => {
+    const node = establishedLeader();
+    const { abortedCatchUps, catchUps } = leadershipOf(node);
+    for (let i = 0; i < 1000; i += 1) abortedCatchUps.set(`s${i}`, 1);
+    add(node, 'd').peer.matchIndex = 1;
+    for (const catchUp of catchUps.values()) finishCatchUp(catchUp, null, new Effects());
+    expect(abortedCatchUps.size).toBe(1000);
+    expect([abortedCatchUps.has('s0'), abortedCatchUps.get('d')]).toEqual([false, 1]);
   });
 
   it('joins after one empty request if it already has all entries', () => {

@@ -1,10 +1,12 @@
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
+import { setBounded } from '../../../internal/set-bounded.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
 import {
   type ConfigurationChange,
   ConfigurationChangeCommand,
   hasVote,
+  MAX_SERVERS,
   ServerSuffrage,
   serverOf,
 } from '../../configuration.ts';
@@ -105,7 +107,9 @@ export function finishCatchUp(catchUp: CatchUp, error: Error | null, out: Effect
   leadership.catchUps.delete(peer.server.id);
   out.setPeerTimer(peer, 'catchUp', null);
   if (peer.joining !== null) {
-    if (peer.matchIndex > 0) leadership.abortedCatchUps.set(peer.server.id, peer.matchIndex);
+    if (peer.matchIndex > 0) {
+      setBounded(leadership.abortedCatchUps, peer.server.id, peer.matchIndex, MAX_SERVERS);
+    }
     peer.hasEnded = true;
     for (const timer of ['nextHeartbeat', 'commit', 'retry'] as const) {
       out.setPeerTimer(peer, timer, null);

@@ -1,4 +1,5 @@
-import type { ServerAddress, ServerID } from '../../configuration.ts';
+import { setBounded } from '../../../internal/set-bounded.ts';
+import { MAX_SERVERS, type ServerAddress, type ServerID } from '../../configuration.ts';
 import type { PeerName } from '../../ports/transport.ts';
 
 /** Address state for a member that is unreachable or was seen at another member's address. */
@@ -48,7 +49,8 @@ export class PeerAddresses {
 
   #remember({ id, address }: PeerName, found: ServerAddress | null): AddressState {
     const known = { configured: address, found, usesFound: false };
-    this.#known.set(id, known);
+    // Servers that fail to join are recorded too, and cause no configuration change.
+    setBounded(this.#known, id, known, MAX_SERVERS);
     return known;
   }
 }

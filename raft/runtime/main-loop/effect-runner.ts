@@ -1,7 +1,8 @@
 import { AssertionError, assert } from '../../../internal/assert.ts';
+import { setBounded } from '../../../internal/set-bounded.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { WallTimeCache } from '../../../internal/time/wall-time-cache.ts';
-import type { ServerID } from '../../configuration.ts';
+import { MAX_SERVERS, type ServerID } from '../../configuration.ts';
 import {
   type BlockingEffect,
   type Effect,
@@ -250,7 +251,8 @@ export class EffectRunner {
     if (data.kind !== 'FailedHeartbeatObservation') return data;
     const { lastContactMs, ...rest } = data;
     const contactTime = this.#contactTimes.get(data.peerID) ?? new WallTimeCache();
-    this.#contactTimes.set(data.peerID, contactTime);
+    // No `PeerObservation` follows for a server that fails to join.
+    setBounded(this.#contactTimes, data.peerID, contactTime, MAX_SERVERS);
     return { ...rest, lastContact: contactTime.dateOf(lastContactMs, this.#context.clock) };
   }
 
