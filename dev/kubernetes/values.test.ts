@@ -31,8 +31,12 @@ interface PodTemplate {
 
 interface Manifest {
   kind: string;
-  metadata: { name: string };
-  spec?: { template?: PodTemplate; jobTemplate?: { spec: { template: PodTemplate } } };
+  metadata: { name: string; namespace: string };
+  spec?: {
+    template?: PodTemplate;
+    jobTemplate?: { spec: { template: PodTemplate } };
+    ingress?: { from?: object[] }[];
+  };
 }
 
 /** Renders the release `cfg`. With `dependencies`, it renders a parent chart that lists them. */
@@ -164,6 +168,78 @@ describe('pod settings', () => {
     [{ affinity: { podAntiaffinity: {} } }, 'schema'],
   ])('rejects %j', async (values, message) => {
     await expect(render(values)).rejects.toThrow(message);
+  });
+});
+
+describe('network policy', () => {
+  const renderPolicies = async (values: object) =>
+    (await render(values)).filter(({ kind }) => kind === 'NetworkPolicy');
+  const podsIn = (namespace: string, matchLabels: object) => ({
+    namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': namespace } },
+    podSelector: { matchLabels },
+  });
+
+  it.each([
+    ['', 'default'],
+    ['kube-public', 'kube-public'],
+  ])('restricts only the Raft port, with workers.namespace=%j', async (namespace, expected) => {
+    const values = { workers: { namespace } };
+    const { replica, worker, backup } = await renderPods(values);
+    const ingress = [
+      {
+        ports: [{ protocol: 'TCP', port: 7400 }],
+        from: [
+          podsIn('default', replica.metadata.labels),
+          podsIn('default', backup.metadata.labels),
+          podsIn(expected, worker.metadata.labels),
+          podsIn('default', { 'quorate/tools': 'cfg' }),
+        ],
+      },
+      {
+        ports: [
+          { protocol: 'TCP', port: 1, endPort: 7399 },
+          { protocol: 'TCP', port: 7401, endPort: 65_535 },
+          { protocol: 'UDP' },
+          { protocol: 'SCTP' },
+          { protocol: 'TCP', port: 'http' },
+        ],
+      },
+    ];
+    const specFor = ({ metadata }: PodTemplate) => ({
+      podSelector: { matchLabels: metadata.labels },
+      policyTypes: ['Ingress'],
+      ingress,
+    });
+    const policies = await renderPolicies(values);
+    expect(policies.map(({ metadata, spec }) => [metadata.namespace, spec])).toEqual([
+      ['default', specFor(replica)],
+      [expected, specFor(worker)],
+    ]);
+  });
+
+  it('admits the listed peers to replicas and workers', async () => {
+    const peers = [{ ipBlock: { cidr: '10.8.0.0/24' } }, podsIn('ops', { app: 'console' })];
+    const policies = await renderPolicies({ networkPolicy: { peers } });
+    expect(policies.map(({ spec }) => spec?.ingress?.[0]?.from?.slice(-2))).toEqual([peers, peers]);
+  });
+
+  it.each([
+    [{ workers: { replicas: 0, namespace: 'missing' } }, ['cfg-replicas']],
+    [{ workers: { replicas: 0, autoscaled: true } }, ['cfg-replicas', 'cfg-workers']],
+    [{ networkPolicy: { enabled: false } }, []],
+  ])('with %j, creates %j', async (values, names) => {
+    expect((await renderPolicies(values)).map(({ metadata }) => metadata.name)).toEqual(names);
+  });
+
+  it.each([
+    { enable: false },
+    { enabled: 'false' },
+    { peers: ['10.8.0.0/24'] },
+    { peers: [{}] },
+    // Kubernetes may drop the unknown field, and an empty selector matches every pod.
+    { peers: [{ podSelector: { app: 'console' } }] },
+  ])('rejects %j', async (networkPolicy) => {
+    await expect(render({ networkPolicy })).rejects.toThrow('schema');
   });
 });
 

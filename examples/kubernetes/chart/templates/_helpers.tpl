@@ -21,6 +21,19 @@ app.kubernetes.io/component: {{ last . }}
 {{ .Values.workers.namespace | default .Release.Namespace }}
 {{- end }}
 
+{{/* Empty unless the release runs diskless workers. */}}
+{{- define "quorate.hasWorkers" -}}
+{{ if or .Values.workers.replicas .Values.workers.autoscaled }}true{{ end }}
+{{- end }}
+
+{{/* A NetworkPolicy peer: the pods in one namespace that have these labels. Takes (list NAMESPACE LABELS). */}}
+{{- define "quorate.podsIn" -}}
+namespaceSelector:
+  matchLabels: { kubernetes.io/metadata.name: {{ first . | quote }} }
+podSelector:
+  matchLabels: {{- last . | nindent 4 }}
+{{- end }}
+
 {{/* Pod names and Raft addresses as JSON. Fully qualified names resolve in every namespace. */}}
 {{- define "quorate.peers" -}}
 {{- $domain := printf "%s.%s.svc.%s" (include "quorate.fullname" .) .Release.Namespace .Values.clusterDomain }}

@@ -1,4 +1,4 @@
-{{- if or .Values.workers.replicas .Values.workers.autoscaled }}
+{{- if include "quorate.hasWorkers" . }}
 {{- $labels := include "quorate.labels" (list . "worker") }}
 {{- $pod := dict "Values" (include "quorate.valuesFor" (list . "workers") | fromJson) "Release" .Release "Chart" .Chart }}
 apiVersion: apps/v1
