@@ -71,7 +71,8 @@ export const PLATFORMS: readonly Platform[] = [
   },
   {
     name: 'pnpm',
-    install: 'npx --yes pnpm@12.31.0 add --ignore-scripts ./quorate.tgz',
+    install: 'npx --yes pnpm@12.31.0 add ./quorate.tgz',
+    files: { 'pnpm-workspace.yaml': 'allowBuilds:\n  lmdb: false\n  msgpackr-extract: false\n' },
     start: 'node main.js',
   },
   {
