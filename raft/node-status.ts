@@ -106,6 +106,14 @@ export interface NodeStatus {
    * since the Unix epoch; `null` without TLS.
    */
   readonly certificateExpiryMs: number | null;
+  /**
+   * When the server starts to warn that its certificate, its CA or a CRL is about to expire, in
+   * milliseconds since the Unix epoch. The warning time of each is 14 days or a tenth of its
+   * lifetime before it expires, whichever is less, and this is the earliest. `null` without TLS, or
+   * if the transport does not report it. Every node sets this field; it is optional for hand-written
+   * statuses.
+   */
+  readonly certificateWarningMs?: number | null;
   /** Why the latest snapshot attempt failed; `null` if it did not. */
   readonly snapshotFailure: SnapshotFailure | null;
   /**

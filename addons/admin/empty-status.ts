@@ -30,6 +30,7 @@ export const EMPTY_STATUS: NodeStatus = {
   eventLoopDelayMs: 0,
   diskFreeBytes: null,
   certificateExpiryMs: null,
+  certificateWarningMs: null,
   snapshotFailure: null,
   snapshotWorkerFailure: null,
   failure: null,

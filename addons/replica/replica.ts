@@ -48,6 +48,7 @@ export interface ReplicaStatus
     | 'fsmIndex'
     | 'members'
     | 'certificateExpiryMs'
+    | 'certificateWarningMs'
   > {
   /** See {@link Replica.ready}. */
   readonly ready: boolean;
@@ -425,6 +426,7 @@ export class Replica<
       members: [...members],
       failureTolerance,
       certificateExpiryMs: this.#secrets.certificateExpiry?.getTime() ?? null,
+      certificateWarningMs: this.#secrets.certificateWarning?.getTime() ?? null,
     };
   }
 

@@ -30,10 +30,11 @@ it('warns before the certificate expires, and accepts a replacement from a new C
   const warn = (_fields: object, text: string) => void warnings.push(text);
   const logger = { ...silentLogger, warn, child: () => logger };
   const address = await freeAddress();
-  const tls = await old.member({ validDays: 3 });
+  const tls = await old.member({ validDays: 3, ageDays: 87 });
   await using replica = await start(address, { join: [], tls, logger });
   const daysLeft = () => (Number(replica.status().certificateExpiryMs) - Date.now()) / 86_400_000;
   expect(warnings).toContain('certificate expires soon');
+  expect(replica.status().certificateWarningMs).toBeLessThan(Date.now());
   const renewal = await next.member();
   const caller = await newTLSStreamLayer('127.0.0.1:0', null, renewal);
   onTestFinished(() => caller.close());

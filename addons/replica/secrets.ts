@@ -23,6 +23,11 @@ export class Secrets {
     return this.#tls?.certificateExpiry ?? null;
   }
 
+  /** When to start warning about that expiry; `null` without TLS. */
+  get certificateWarning(): Date | null {
+    return this.#tls?.certificateWarning ?? null;
+  }
+
   setTLS(tls: unknown): void {
     const checked = readTLS('tls', tls);
     if (this.#tls === null) throw invalidConfig('setTLS() requires a replica with tls enabled');

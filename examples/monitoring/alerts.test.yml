@@ -131,6 +131,7 @@ tests:
               do: 'Free space or enlarge the disk. Delete nothing in the data directory, but you can move aside/ (left by a reset) to another disk.'
               runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
       - { alertname: QuorateDiskAlmostFull, eval_time: 15m }
+  # A server that reports no warning time gets 14 days' notice.
   - interval: 1m
     input_series:
       - series: 'raft_certificate_expiry_seconds{server_id="a"}'
@@ -142,10 +143,28 @@ tests:
         exp_alerts:
           - exp_labels: { severity: 'warning', server_id: 'a' }
             exp_annotations:
-              summary: 'The certificate, CA or CRL of a expires in less than 14 days.'
-              do: 'Renew it now. Once it expires, new connections to the server will fail.'
+              summary: 'The certificate, CA or CRL of a is about to expire, or has expired.'
+              do: 'Renew it now; the log of the server says which one. Once it expires, new connections to the server will fail.'
               runbook: 'docs/operations/tls.md'
       - { alertname: QuorateCertificateExpiring, eval_time: 12m }
+  # A one-hour certificate reaches its warning time after 54 minutes, and is renewed after 57.
+  - interval: 1m
+    input_series:
+      - series: 'raft_certificate_expiry_seconds{server_id="a"}'
+        values: 3600x56 7020x5
+      - series: 'raft_certificate_warning_seconds{server_id="a"}'
+        values: 3240x56 6660x5
+    alert_rule_test:
+      - { alertname: QuorateCertificateExpiring, eval_time: 53m }
+      - alertname: QuorateCertificateExpiring
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a' }
+            exp_annotations:
+              summary: 'The certificate, CA or CRL of a is about to expire, or has expired.'
+              do: 'Renew it now; the log of the server says which one. Once it expires, new connections to the server will fail.'
+              runbook: 'docs/operations/tls.md'
+      - { alertname: QuorateCertificateExpiring, eval_time: 58m }
   # All processes die; later their nodes have stopped, and then Prometheus has no targets.
   - interval: 1m
     input_series:

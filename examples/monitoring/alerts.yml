@@ -68,9 +68,12 @@ groups:
           do: 'Free space or enlarge the disk. Delete nothing in the data directory, but you can move aside/ (left by a reset) to another disk.'
           runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
       - alert: QuorateCertificateExpiring
-        expr: raft_certificate_expiry_seconds - time() < 14 * 86400
+        # The second line covers servers that report no warning time.
+        expr: >-
+          raft_certificate_warning_seconds <= time()
+          or (raft_certificate_expiry_seconds - time() < 14 * 86400 unless raft_certificate_warning_seconds > 0)
         labels: { severity: warning }
         annotations:
-          summary: 'The certificate, CA or CRL of {{ $labels.server_id }} expires in less than 14 days.'
-          do: 'Renew it now. Once it expires, new connections to the server will fail.'
+          summary: 'The certificate, CA or CRL of {{ $labels.server_id }} is about to expire, or has expired.'
+          do: 'Renew it now; the log of the server says which one. Once it expires, new connections to the server will fail.'
           runbook: 'docs/operations/tls.md'

@@ -112,6 +112,12 @@ export interface Transport {
    * equivalent.
    */
   readonly certificateExpiry?: Date | undefined;
+  /**
+   * When to start warning that the TLS certificate, its CA or a CRL is about to expire. Reported
+   * by `raft.status()`. If it is absent, `quorate status` warns 14 days before `certificateExpiry`.
+   * No Go equivalent.
+   */
+  readonly certificateWarning?: Date | undefined;
   /** @internal The argument for a consumer whose entries may share memory. */
   readonly sharedRead?: SharedRead | undefined;
   /** Returns the channel of incoming requests, the same on every call. Go: `Transport.Consumer`. */

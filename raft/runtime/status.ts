@@ -47,6 +47,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     eventLoopDelayMs: delays.eventLoopDelayMs(),
     diskFreeBytes: dependencies.logs.diskReport?.freeBytes() ?? null,
     certificateExpiryMs: dependencies.trans.certificateExpiry?.getTime() ?? null,
+    certificateWarningMs: dependencies.trans.certificateWarning?.getTime() ?? null,
     snapshotFailure: runner.snapshots.failure,
     snapshotWorkerFailure: runner.snapshots.workerFailure,
     failure: failure && { ...failure },

@@ -218,6 +218,10 @@ export class NetworkTransport
     return this.#stream.certificateExpiry;
   }
 
+  get certificateWarning(): Date | undefined {
+    return this.#stream.certificateWarning;
+  }
+
   consumer(): Channel<RPC>;
   /** @internal */
   consumer(shared?: SharedRead): Channel<RPC>;

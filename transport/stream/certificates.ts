@@ -3,8 +3,8 @@ import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 
 const DAY_MS = 86_400_000;
-/** How long before a certificate expires to start logging warnings. */
-const EXPIRY_WARNING_MS = 14 * DAY_MS;
+/** The longest time between the first warning and the expiry. */
+const MAX_WARNING_PERIOD_MS = 14 * DAY_MS;
 /** How far the CA's clock may be ahead of the local clock. */
 export const MAX_CLOCK_SKEW_MS = 300_000;
 const PEM_CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 ]+-----/g;
@@ -22,6 +22,8 @@ export interface Expiry {
   readonly description: string;
   /** Milliseconds since the Unix epoch. */
   readonly timeMs: number;
+  /** When to start warning, in milliseconds since the Unix epoch: see {@link warningTimeMs}. */
+  readonly warningMs: number;
 }
 
 /** This member's certificate chain, which peers verify. */
@@ -30,6 +32,8 @@ export interface Chain {
   readonly own: X509Certificate;
   /** Whichever of the leaf, intermediate and CA certificates expires first. */
   readonly firstToExpire: X509Certificate;
+  /** When each of the leaf, intermediate and CA certificates expires. */
+  readonly expiries: readonly Expiry[];
   /** True if one of the member's configured CAs signed the chain. */
   readonly isTrusted: boolean;
 }
@@ -47,10 +51,20 @@ export function describeCertificate(certificate: X509Certificate): string {
   return text.replaceAll('\n', ', ');
 }
 
+/**
+ * Returns when to start warning about a certificate or CRL: 14 days or a tenth of its lifetime
+ * before it expires, whichever is less. A fixed period would cover a short lifetime entirely.
+ */
+export function warningTimeMs(startMs: number, endMs: number): number {
+  return endMs - Math.min(MAX_WARNING_PERIOD_MS, Math.max(endMs - startMs, 0) / 10);
+}
+
 /** Returns when a certificate expires. */
-export function certificateExpiry(certificate: X509Certificate): Expiry {
+function certificateExpiry(certificate: X509Certificate): Expiry {
   const description = describeCertificate(certificate);
-  return { kind: 'certificate', description, timeMs: expiryMs(certificate) };
+  const timeMs = expiryMs(certificate);
+  const warningMs = warningTimeMs(Date.parse(certificate.validFrom), timeMs);
+  return { kind: 'certificate', description, timeMs, warningMs };
 }
 
 /** True if `certificate` is a root, or if its issuer is among `cas`. */
@@ -140,10 +154,16 @@ export function parseChain(cert: string, caPEM: string): Chain {
     const signed = [signer];
     signer = cas.find((ca) => isSignedBy(signed, [ca]));
   }
-  const [firstToExpire = own] = [...presented, ...signers].sort(
-    (a, b) => expiryMs(a) - expiryMs(b),
-  );
-  return { own, firstToExpire, isTrusted: signers.length > 0 };
+  // A CA may be both presented and configured.
+  const distinct = new Map([own, ...presented, ...signers].map((one) => [one.fingerprint256, one]));
+  const all = [...distinct.values()].sort((a, b) => expiryMs(a) - expiryMs(b));
+  const [firstToExpire = own] = all;
+  return {
+    own,
+    firstToExpire,
+    expiries: all.map(certificateExpiry),
+    isTrusted: signers.length > 0,
+  };
 }
 
 /** Returns why a member with the same CAs would reject this chain, or `null` if it is valid. */
@@ -160,26 +180,25 @@ export function chainRejectionReason(
 }
 
 /**
- * Logs a daily warning as a certificate or CRL nears expiry, and a daily error after it. Open
- * connections survive expiry, so it would otherwise go unnoticed until one of them breaks.
+ * Logs a daily warning from a certificate's or CRL's warning time, and a daily error once it has
+ * expired. Open connections survive expiry, so it would otherwise go unnoticed until one breaks.
  *
  * @returns a handle that stops the logging when canceled
  */
 export function watchExpiry(
-  { kind, description, timeMs }: Expiry,
+  { kind, description, timeMs, warningMs }: Expiry,
   logger: Logger,
   clock: Clock,
 ): TimerHandle {
   const fields = { [kind.toLowerCase()]: description };
   let timer: TimerHandle;
   const checkExpiry = (): void => {
-    const remainingMs = timeMs - clock.wallTime().getTime();
-    const untilChangeMs =
-      [remainingMs - EXPIRY_WARNING_MS, remainingMs].find((ms) => ms > 0) ?? DAY_MS;
+    const nowMs = clock.wallTime().getTime();
+    const untilChangeMs = [warningMs - nowMs, timeMs - nowMs].find((ms) => ms > 0) ?? DAY_MS;
     timer = clock.setTimer(Math.min(untilChangeMs, DAY_MS), checkExpiry);
-    if (remainingMs <= 0)
+    if (nowMs >= timeMs)
       logger.error(fields, `${kind} has expired: new connections will fail until it is renewed`);
-    else if (remainingMs <= EXPIRY_WARNING_MS) logger.warn(fields, `${kind} expires soon`);
+    else if (nowMs >= warningMs) logger.warn(fields, `${kind} expires soon`);
   };
   checkExpiry();
   return { cancel: () => timer.cancel() };

@@ -62,6 +62,9 @@ export class Mux {
       get certificateExpiry() {
         return port.certificateExpiry;
       },
+      get certificateWarning() {
+        return port.certificateWarning;
+      },
       accept: (withReaders?: boolean) => {
         this.#accept();
         return accepted.next(withReaders);

@@ -1,6 +1,6 @@
 import tls from 'node:tls';
 import { invalidConfig } from '../../internal/checks.ts';
-import type { Expiry } from './certificates.ts';
+import { type Expiry, warningTimeMs } from './certificates.ts';
 import { type DERValue, malformed, parseDER } from './der.ts';
 
 const CRL_HEADER = '-----BEGIN X509 CRL-----';
@@ -53,7 +53,8 @@ function parseRevocationList(pem: string): RevocationList {
   const timeMs = parseTime(nextUpdate) ?? Number.POSITIVE_INFINITY;
   const until = Number.isFinite(timeMs) ? `, valid until ${new Date(timeMs).toISOString()}` : '';
   const description = `signed by ${names.join(', ')}${until}`;
-  return { pem, scope, issuedMs, expiry: { kind: 'CRL', description, timeMs } };
+  const warningMs = warningTimeMs(issuedMs, timeMs);
+  return { pem, scope, issuedMs, expiry: { kind: 'CRL', description, timeMs, warningMs } };
 }
 
 function parseBundle(bundle: string): RevocationList[] {

@@ -72,6 +72,12 @@ export interface StreamLayer {
   /** When the layer's certificate, CA or CRL first expires, for `raft.status()`. No Go equivalent. */
   readonly certificateExpiry?: Date | undefined;
   /**
+   * When to start warning that the layer's certificate, its CA or a CRL is about to expire. Reported
+   * by `raft.status()`. If it is absent, `quorate status` warns 14 days before `certificateExpiry`.
+   * No Go equivalent.
+   */
+  readonly certificateWarning?: Date | undefined;
+  /**
    * Resolves with the next incoming connection. Rejects if accepting fails or the layer is closed.
    * Go: `StreamLayer.Accept`.
    */

@@ -77,8 +77,8 @@ describe('TLS credentials', () => {
   });
 
   it('logs daily from 14 days before expiry until the certificate is renewed', async () => {
-    const expiring = await trustedCA.member({ validDays: 20 });
-    const shortLivedCA = await TestCA.create('brief', 30);
+    const expiring = await trustedCA.member({ validDays: 20, ageDays: 345 });
+    const shortLivedCA = await TestCA.create('brief', 30, 335);
     const renewal = await shortLivedCA.member();
     const levels: string[] = [];
     const note = (level: string) => () => void levels.push(level);
@@ -99,6 +99,34 @@ describe('TLS credentials', () => {
     layer.setCredentials(renewal);
     levels.length = 0;
     expect(levelsLoggedOver(5)).toEqual([]);
+  });
+
+  it('warns about a 24-hour certificate only in its last 2.4 hours', async () => {
+    const daily = await trustedCA.member({ validDays: 1, ageDays: 0 });
+    vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const warn = vi.fn();
+    const layer = await newLayer({ ...daily, logger: { ...silentLogger, warn } });
+    const warningMs = layer.certificateWarning.getTime();
+    expect((layer.certificateExpiry.getTime() - warningMs) / 3_600_000).toBeCloseTo(2.4);
+    vi.advanceTimersByTime(warningMs - Date.now() - 1);
+    expect(warn).not.toHaveBeenCalled();
+    vi.advanceTimersByTime(1);
+    expect(warn).toHaveBeenCalledOnce();
+  });
+
+  it('warns once about an old CA although a fresh certificate expires first', async () => {
+    const oldCA = await TestCA.create('old', 10, 355);
+    const daily = await oldCA.member({ validDays: 1, ageDays: 0 });
+    const warn = vi.fn();
+    const cert = `${daily.cert}\n${oldCA.pem}`;
+    const layer = await newLayer({ ...daily, cert, logger: { ...silentLogger, warn } });
+    const daysUntil = (time: Date) => Math.round((time.getTime() - Date.now()) / 86_400_000);
+    expect([layer.certificateWarning, layer.certificateExpiry].map(daysUntil)).toEqual([-4, 1]);
+    expect(warn).toHaveBeenCalledExactlyOnceWith(
+      expect.objectContaining({ certificate: expect.stringMatching(/^CN=old,/) }),
+      'certificate expires soon',
+    );
   });
 
   it.each<[string, Partial<TLSOptions>, RegExp]>([

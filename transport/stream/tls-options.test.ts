@@ -159,11 +159,19 @@ describe('CRLs', () => {
   it('reports a CRL that expires before the certificate, but not a superseded one', async () => {
     const warnings: string[] = [];
     const warn = (_fields: object, text: string) => void warnings.push(text);
-    const brief = await otherCA.revocations({ validDays: 3 });
+    const brief = await otherCA.revocations({ validDays: 3, ageDays: 37 });
     const layer = await open({ ...member, crl: crl + brief, logger: { ...silentLogger, warn } });
     expect([daysLeft(layer), warnings]).toEqual([3, ['CRL expires soon']]);
     layer.setCredentials({ ...member, crl: expiredCRL + crl });
     expect(daysLeft(layer)).toBe(30);
+  });
+
+  it('gives a fresh short-lived CRL a warning time of its own', async () => {
+    const warn = vi.fn();
+    const fresh = await otherCA.revocations({ validDays: 5, ageDays: 0 });
+    const layer = await open({ ...member, crl: crl + fresh, logger: { ...silentLogger, warn } });
+    expect((layer.certificateWarning.getTime() - Date.now()) / 86_400_000).toBeCloseTo(4.5, 1);
+    expect(warn).not.toHaveBeenCalled();
   });
 });
 

@@ -5,7 +5,6 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { asError } from '../../raft/errors.ts';
 import {
   type Chain,
-  certificateExpiry,
   type Expiry,
   hasIncompleteCertificate,
   isSignedBy,
@@ -82,7 +81,7 @@ function findPEMMistake({ cert, key, passphrase = '' }: TLSCredentials): string 
 function buildContext(
   credentials: TLSCredentials,
   minVersion: MinVersion,
-): Pick<CheckedOptions, 'context' | 'chain' | 'expiry'> {
+): Pick<CheckedOptions, 'context' | 'chain' | 'expiries'> {
   const { ca, cert, key, passphrase, crl } = credentials;
   assertCAs('ca', ca);
   const lists = parseRevocationLists([crl ?? []].flat().map(pemText));
@@ -105,11 +104,8 @@ function buildContext(
       throw new Error('key does not belong to the first certificate in cert');
     }
     tls.createSecureContext(options);
-    const expiry = lists.reduce(
-      (first, list) => (list.expiry.timeMs < first.timeMs ? list.expiry : first),
-      certificateExpiry(chain.firstToExpire),
-    );
-    return { context: options, chain, expiry };
+    const expiries = [...chain.expiries, ...lists.map(({ expiry }) => expiry)];
+    return { context: options, chain, expiries };
   } catch (error) {
     const cause = simplifyTLSError(asError(error));
     const reason = findPEMMistake(credentials) ?? cause.message;
@@ -140,8 +136,8 @@ export function buildServerContext({
 /** Validated options with defaults. */
 export interface CheckedOptions {
   readonly chain: Chain;
-  /** Whichever expires first: a certificate in the chain, its CA or a CRL. */
-  readonly expiry: Expiry;
+  /** When each certificate in the chain, its CA and each CRL expires. */
+  readonly expiries: readonly Expiry[];
   readonly context: tls.SecureContextOptions;
   readonly trustedCAs: TrustedCAs;
   /** When to call {@link withoutExpiredAnchors}, in milliseconds since the Unix epoch. */
@@ -170,7 +166,7 @@ export function resolveTLSOptions(given: TLSOptions, role: TLSRole = 'member'): 
   if (handshakeTimeout <= 0) {
     throw invalidConfig(`handshakeTimeout must be more than 0, got ${handshakeTimeout}`);
   }
-  const { context, chain, expiry } = buildContext(options, minVersion);
+  const { context, chain, expiries } = buildContext(options, minVersion);
   const { serverName, allowedNames, logger } = options;
   if (Array.isArray(allowedNames) && allowedNames.length === 0) {
     throw invalidConfig('allowedNames must not be empty: every peer would be rejected');
@@ -189,7 +185,7 @@ export function resolveTLSOptions(given: TLSOptions, role: TLSRole = 'member'): 
     const serverContext = buildServerContext({ context, readerCA });
     checkMemberCredentials({ ...trust, context, serverContext, chain });
   }
-  return { ...trust, context, chain, expiry, minVersion, handshakeTimeout, logger };
+  return { ...trust, context, chain, expiries, minVersion, handshakeTimeout, logger };
 }
 
 /** Returns the options without the trust anchors that have expired since they were loaded. */

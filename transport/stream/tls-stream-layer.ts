@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import net from 'node:net';
 import tls from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
 import { catchRejection } from '../../internal/callbacks.ts';
 import { checkObject } from '../../internal/checks.ts';
 import { isNodeJS } from '../../internal/is-node-js.ts';
@@ -100,8 +101,8 @@ function connect(options: tls.ConnectionOptions): tls.TLSSocket {
 /**
  * A stream layer that uses mutual TLS (mTLS). If a peer's certificate is missing, expired, signed
  * by an untrusted CA or issued for a different name, the layer logs the reason and closes the
- * connection before reading any data. It also logs daily, starting 14 days before its own
- * certificate, its CA or a CRL expires. Create one with {@link newTLSStreamLayer}. No Go equivalent.
+ * connection before reading any data. It also logs a daily warning when its own certificate, its CA
+ * or a CRL is about to expire. Create one with {@link newTLSStreamLayer}. No Go equivalent.
  */
 export class TLSStreamLayer implements StreamLayer {
   /** The incoming connection limit, derived from the process's file descriptor limit. */
@@ -117,7 +118,7 @@ export class TLSStreamLayer implements StreamLayer {
   readonly #reconnector: Reconnector;
   #options: CheckedOptions;
   #context: tls.SecureContext;
-  #expiryTimer: TimerHandle | null = null;
+  #expiryTimers: TimerHandle[] = [];
 
   /** @internal */
   constructor(server: tls.Server, address: ServerAddress, options: CheckedOptions) {
@@ -141,7 +142,15 @@ export class TLSStreamLayer implements StreamLayer {
 
   /** The earliest expiry among this member's certificate chain, its CA and the CRLs. */
   get certificateExpiry(): Date {
-    return new Date(this.#options.expiry.timeMs);
+    return new Date(Math.min(...this.#options.expiries.map(({ timeMs }) => timeMs)));
+  }
+
+  /**
+   * The earliest warning time among this member's certificate chain, its CA and the CRLs. The
+   * warning time of each is 14 days or a tenth of its lifetime before it expires, whichever is less.
+   */
+  get certificateWarning(): Date {
+    return new Date(Math.min(...this.#options.expiries.map(({ warningMs }) => warningMs)));
   }
 
   /** Resolves with the next incoming connection that presents a valid certificate. */
@@ -163,7 +172,7 @@ export class TLSStreamLayer implements StreamLayer {
    */
   async close(): Promise<void> {
     this.#server.close();
-    this.#expiryTimer?.cancel();
+    for (const timer of this.#expiryTimers) timer.cancel();
     this.#gate.abortHandshakes();
     this.#accepted.close();
     this.#reconnector.close();
@@ -225,7 +234,7 @@ export class TLSStreamLayer implements StreamLayer {
    */
   setCredentials(credentials: TLSOptions): void {
     const options = updateTLSOptions(this.#options, credentials, splitHostPort(this.#address).host);
-    const isSame = options.expiry.description === this.#options.expiry.description;
+    const isSame = isDeepStrictEqual(options.expiries, this.#options.expiries);
     this.#useOptions(options);
     if (!isSame) this.#watchCertificate();
     // A handshake in progress would finish with the old CAs and CRLs.
@@ -260,9 +269,11 @@ export class TLSStreamLayer implements StreamLayer {
   }
 
   #watchCertificate(): void {
-    this.#expiryTimer?.cancel();
+    for (const timer of this.#expiryTimers) timer.cancel();
     if (!this.#server.listening) return;
-    this.#expiryTimer = watchExpiry(this.#options.expiry, this.#logger, systemClock);
+    this.#expiryTimers = this.#options.expiries.map((expiry) =>
+      watchExpiry(expiry, this.#logger, systemClock),
+    );
   }
 
   #onSecureConnection(socket: tls.TLSSocket): void {

@@ -182,7 +182,19 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
   ],
   'an empty server': [{ c: NO_DATA }, 'AT RISK server-empty:c'],
   'a server ID mismatch': [{ c: { id: 'b' } }, 'AT RISK server-id-mismatch:c'],
-  'a certificate that expires in 13 days': [
+  'a short-lived certificate before its warning time': [
+    { b: { certificateExpiryMs: NOW_MS + DAY_MS, certificateWarningMs: NOW_MS + 1 } },
+    'HEALTHY',
+  ],
+  'a certificate at its warning time': [
+    { b: { certificateExpiryMs: NOW_MS + DAY_MS, certificateWarningMs: NOW_MS } },
+    'AT RISK certificate-expiring:b',
+  ],
+  'a certificate that expires in 15 days, with no warning time': [
+    { b: { certificateExpiryMs: NOW_MS + 15 * DAY_MS } },
+    'HEALTHY',
+  ],
+  'a certificate that expires in 13 days, with no warning time': [
     { b: { certificateExpiryMs: NOW_MS + 13 * DAY_MS } },
     'AT RISK certificate-expiring:b',
   ],

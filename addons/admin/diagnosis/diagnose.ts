@@ -54,6 +54,7 @@ function rowOf(cluster: ProgressView, server: CheckedServer): ServerRow {
     eventLoopDelayMs: status?.eventLoopDelayMs ?? null,
     diskFreeBytes: status?.diskFreeBytes ?? null,
     certificateExpiryMs: status?.certificateExpiryMs ?? null,
+    certificateWarningMs: status?.certificateWarningMs ?? null,
   };
 }
 

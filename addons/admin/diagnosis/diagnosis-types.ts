@@ -23,6 +23,7 @@ export interface ServerRow {
   readonly eventLoopDelayMs: number | null;
   readonly diskFreeBytes: number | null;
   readonly certificateExpiryMs: number | null;
+  readonly certificateWarningMs: number | null;
 }
 
 /** The versions of one state machine across the replicas. */

@@ -17,6 +17,7 @@ export const LIMITS = Object.freeze({
   diskFreeBytes: 250_000_000,
   failedSnapshots: 2,
   restarts: 3,
+  /** How long before the expiry to warn about a server that reports no warning time. */
   certificateMs: 14 * 86_400_000,
 });
 
@@ -110,13 +111,17 @@ function failingSnapshots({ id, snapshotFailure }: NodeStatus, address: string):
 
 function expiringCertificate(status: NodeStatus, timeMs: number): Problem | null {
   const { id, certificateExpiryMs: expiryMs } = status;
-  if (expiryMs === null || expiryMs - timeMs >= LIMITS.certificateMs) return null;
+  if (expiryMs === null) return null;
+  if (timeMs < (status.certificateWarningMs ?? expiryMs - LIMITS.certificateMs)) return null;
   const day = new Date(Math.max(expiryMs, 0)).toISOString().slice(0, 10);
   const load = status.isReplica ? 'replica.setTLS()' : 'setCredentials() of its stream layer';
   return {
     code: 'certificate-expiring',
     cause: `${id}'s certificate, CA or CRL ${expiryMs > timeMs ? 'expires' : 'expired'} on ${day}.`,
-    advice: [`renew it; then call ${load}, or restart ${id} while all other servers are running`],
+    // A long-lived CA can be due for renewal while a short-lived certificate expires first.
+    advice: [
+      `renew the one that ${id}'s log warns about; then call ${load}, or restart ${id} while all other servers are running`,
+    ],
   };
 }
 

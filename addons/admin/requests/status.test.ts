@@ -35,3 +35,9 @@ it.each([
   };
   expect([await secretsFor('status'), await secretsFor('admin')]).toEqual([0, 2]);
 });
+
+it('reads the status of a server that sends no certificate warning time', () => {
+  const { certificateWarningMs: _, ...sent } = { ...EMPTY_STATUS, certificateExpiryMs: 5 };
+  const status = decodeBody('status', encodeBody(sent), STATUS.readResult);
+  expect(status).toMatchObject({ certificateExpiryMs: 5, certificateWarningMs: null });
+});

@@ -79,6 +79,7 @@ const readStatus = objectOf<NodeStatus>(
     eventLoopDelayMs: assertFiniteNumber,
     diskFreeBytes: orNull(assertFiniteNumber),
     certificateExpiryMs: orNull(assertFiniteNumber),
+    certificateWarningMs: orNull(assertFiniteNumber),
     snapshotFailure: orNull(objectOf<SnapshotFailure>({ ...REASON, count: assertFiniteNumber })),
     snapshotWorkerFailure: orNull(objectOf<Omit<NodeFailure, 'timeMs'>>(REASON)),
     failure: orNull(readFailure),

@@ -51,6 +51,8 @@ export const GAUGES: Readonly<Record<string, Gauge>> = {
   'raft.disk_free_bytes': ({ status }) => status.diskFreeBytes,
   'raft.certificate_expiry_seconds': ({ status: { certificateExpiryMs: expiryMs } }) =>
     expiryMs === null ? null : expiryMs / 1000,
+  'raft.certificate_warning_seconds': ({ status: { certificateWarningMs: warningMs = null } }) =>
+    warningMs === null ? null : warningMs / 1000,
   'raft.voters': ({ status }) => votersOf(status).length,
   'raft.failure_tolerance': failureTolerance,
   'raft.follower.lag_entries': ({ status: { followers, lastIndex } }) =>

@@ -6,7 +6,6 @@ import {
 } from '../../../internal/text.ts';
 import { adviceText } from '../../admin/diagnosis/advice.ts';
 import type { Diagnosis, Finding, ServerRow } from '../../admin/diagnosis/diagnosis-types.ts';
-import { LIMITS } from '../../admin/diagnosis/resource-findings.ts';
 import { formatTable, WIDTH, wrapLine } from '../terminal/format.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
@@ -73,7 +72,7 @@ function cellsOf(row: ServerRow, diagnosis: Diagnosis): Cell[] {
     [entry(row.fsmIndex), has('apply-slow') && 'yellow'],
     [isLeader || leader === '' ? '-' : lastContact, !row.isWorking && leader !== '' && 'red'],
     [free === null ? '?' : humanizeBytes(free), has('disk-low') && 'yellow'],
-    [certificate, leftMs !== null && leftMs < LIMITS.certificateMs && 'yellow'],
+    [certificate, has('certificate-expiring') && 'yellow'],
   ];
 }
 

@@ -19,6 +19,7 @@ export async function openWithAdmin(parts: RunnerParts, newRaft: NewRaft): Promi
     ...EMPTY_STATUS,
     diskFreeBytes: parts.logs.diskReport?.freeBytes() ?? null,
     certificateExpiryMs: parts.layer.certificateExpiry?.getTime() ?? null,
+    certificateWarningMs: parts.layer.certificateWarning?.getTime() ?? null,
   }));
   const newWatchedRaft: NewRaft = async (...given) => {
     const raft = await newRaft(...given);

@@ -1,3 +1,5 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCA } from '../../../dev/fixtures/certificates.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
@@ -44,6 +46,27 @@ it('reports certificate expiry and updates it after setTLS()', async () => {
   expect(daysLeft()).toBe(30);
   replica.setTLS(await ca.member({ validDays: 60 }));
   expect(daysLeft()).toBe(60);
+});
+
+it.each(['waiting', 'running'])('sends the warning time of a %s replica', async (state) => {
+  const tls = await (await TestCA.create('ca')).member({ validDays: 1, ageDays: 0 });
+  const own = await options();
+  const peers =
+    state === 'waiting'
+      ? { ...own.peers, b: await freeAddress(), c: await freeAddress() }
+      : own.peers;
+  await using replica = await startReplica({ ...own, peers, tls, machine: replicatedMap() });
+  if (state === 'running') await waitFor('a node', async () => replica.raft ?? false);
+  const to = { id: replica.id, address: peers.a };
+  const folder = await temporaryDirectory(onTestFinished);
+  for (const [part, pem] of Object.entries(tls)) await writeFile(join(folder, part), String(pem));
+  const flags = {
+    tlsCa: join(folder, 'ca'),
+    tlsCert: join(folder, 'cert'),
+    tlsKey: join(folder, 'key'),
+  };
+  const status = await Connection.use(flags, (connection) => connection.call(to, STATUS, null));
+  expect((Number(status.certificateWarningMs) - Date.now()) / DAY_MS).toBeCloseTo(0.9, 1);
 });
 
 it('advances fsmIndex only after the state machine finishes applying the entry', async () => {

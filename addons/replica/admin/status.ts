@@ -62,6 +62,7 @@ function buildStatus(options: StatusOptions, startMs: number): NodeStatus {
     leaderlessMs: clock.monotonicMs() - startMs,
     diskFreeBytes: logs.diskReport?.freeBytes() ?? null,
     certificateExpiryMs: layer.certificateExpiry?.getTime() ?? null,
+    certificateWarningMs: layer.certificateWarning?.getTime() ?? null,
     failure: logs.diskReport?.lastFailure() ?? null,
     restarts: logs.diskReport?.restarts() ?? 0,
   };

@@ -111,7 +111,9 @@ it('diagnoses and recovers from a full disk', async ({ skip }) => {
 
 it('warns about an expiring certificate until it is renewed', async () => {
   const ca = await TestCA.create('drill');
-  const validFor = async (validDays: number) => ({ tls: await ca.member({ validDays }) });
+  const validFor = async (validDays: number) => ({
+    tls: await ca.member({ validDays, ageDays: 90 - validDays }),
+  });
   const a = await validFor(90);
   const b = await validFor(6);
   const c = await validFor(90);
@@ -122,7 +124,7 @@ it('warns about an expiring certificate until it is renewed', async () => {
     drill.flags.push(`--tls-${part}`, file);
   }
   const output = await drill.waitForStatus(/b's certificate, CA or CRL expires on \d{4}-\d\d-\d\d/);
-  expect(output).toContain('renew it; then call replica.setTLS(), or restart b');
+  expect(output).toContain("renew the one that b's log warns about; then call replica.setTLS()");
   await drill.restart('b', { tls: await ca.member() });
   expect(await drill.lostKeys()).toEqual([]);
 });
