@@ -126,6 +126,19 @@ describe('handshake pacing', () => {
   });
 });
 
+describe('a backlog of started handshakes from several addresses', () => {
+  it('does not hold up a member at another address', () => {
+    const { clock, accepted, add, runUntil } = newHarness();
+    for (let count = 0; count < 12; count += 1) {
+      add(`attacker${count % 4}/${count}`, [0, ...Array(100).fill(5)]);
+    }
+    runUntil(500);
+    add('member/1', [1, 1], true);
+    runUntil(clock.nowMs + 200);
+    expect(accepted).toEqual(['member/1']);
+  });
+});
+
 describe('a backlog of members that give up and dial again', () => {
   const MEMBERS = 200;
   const PATIENCE_MS = 3000;

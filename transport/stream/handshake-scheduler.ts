@@ -97,6 +97,7 @@ export class HandshakeScheduler {
   readonly #sources = new Map<string, Source>();
   #count = 0;
   #isTurnPending = false;
+  #prefersStarted = true;
   #timer: TimerHandle | null = null;
 
   constructor(maxHandshakes: number, clock: SchedulerClock) {
@@ -174,6 +175,7 @@ export class HandshakeScheduler {
         this.wake();
         return;
       }
+      this.#prefersStarted = !next.isStarted || !this.#prefersStarted;
       this.#step(next.source, next.handshake, nowMs);
     }
   }
@@ -181,6 +183,7 @@ export class HandshakeScheduler {
   /**
    * Returns a started handshake whose address has budget left, so that it finishes before its client
    * gives up. Otherwise returns the next handshake of the address with the most budget left.
+   * Started handshakes never go first twice in a row, or a few addresses could keep all others out.
    */
   #next(): Candidate | undefined {
     const nowMs = this.#clock.monotonicMs();
@@ -189,7 +192,7 @@ export class HandshakeScheduler {
       const candidate = candidateOf(source);
       if (candidate === undefined) continue;
       const { availableAtMs } = source.budget;
-      if (candidate.isStarted && availableAtMs <= nowMs) return candidate;
+      if (this.#prefersStarted && candidate.isStarted && availableAtMs <= nowMs) return candidate;
       if (next === undefined || availableAtMs < next.source.budget.availableAtMs) next = candidate;
     }
     return next;

@@ -7,7 +7,7 @@ import { failureText } from './failure-finding.ts';
 import { type CheckedServer, isApplyStalled } from './progress-view.ts';
 
 /** Thresholds for reporting a finding, set high enough to ignore a write burst. */
-export const LIMITS = Object.freeze({
+const LIMITS = Object.freeze({
   /** `apply` is slow if it takes this long per entry and entries wait at least `applyLagMs`. */
   applyMs: 20,
   applyLagMs: 1000,
