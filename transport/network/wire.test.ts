@@ -216,8 +216,8 @@ describe('encodeParts cache', () => {
   });
 
   it('encodes an identical request once for all followers', () => {
-    const first = encodeParts(requestWith([...logs]), 'binary');
-    expect(encodeParts(requestWith([...logs]), 'binary')).toBe(first);
+    const encode = () => encodeParts(requestWith([...logs], { leader: bytes(7) }), 'binary');
+    expect(encode()).toBe(encode());
   });
 
   it.each<[string, RPCRequest, 'compact' | undefined]>([

@@ -1,3 +1,4 @@
+import { bytesEqual } from '../../internal/bytes.ts';
 import type { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder, type TimeFormat } from '../../internal/msgpack/encode.ts';
 import { hexByte, MsgpackError } from '../../internal/msgpack/error.ts';
@@ -84,7 +85,8 @@ function matchesCached(request: AppendEntriesRequest, cached: CachedRequest): bo
   return (
     request.rpcHeader === cached.request.rpcHeader &&
     request.term === cached.request.term &&
-    request.leader === cached.request.leader &&
+    // `encodePeer` returns a new copy for each request.
+    bytesEqual(request.leader, cached.request.leader) &&
     request.prevLogEntry === cached.request.prevLogEntry &&
     request.prevLogTerm === cached.request.prevLogTerm &&
     request.leaderCommitIndex === cached.request.leaderCommitIndex &&
