@@ -57,14 +57,8 @@ export class Jobs {
       this.#recordedMs = clock.monotonicMs();
     };
     locks.table.onDoneJobRequested = (name) => {
-      if (!name.startsWith(ONCE_PREFIX) || !isLeader()) return;
-      const isDue = this.#isRetentionExpired(name) || this.#elapsedMs >= CHECKPOINT_MS;
-      if (isDue) runMicrotask(() => void this.#checkpoint());
-    };
-    // The first record of a new process would discard the time before that process started.
-    locks.table.onSessionOpened = () => {
-      if (isLeader() && locks.table.jobs.hasAny(ONCE_PREFIX))
-        runMicrotask(() => void this.#checkpoint());
+      if (name.startsWith(ONCE_PREFIX) && isLeader())
+        runMicrotask(() => void this.#checkpoint(name));
     };
   }
 
@@ -145,8 +139,9 @@ export class Jobs {
   }
 
   /** Runs on the leader, because a caller that started recently cannot measure the elapsed time. */
-  async #checkpoint(): Promise<void> {
-    if (this.#isCheckpointing) return;
+  async #checkpoint(name: string): Promise<void> {
+    const isDue = this.#isRetentionExpired(name) || this.#elapsedMs >= CHECKPOINT_MS;
+    if (!isDue || this.#isCheckpointing) return;
     this.#isCheckpointing = true;
     await this.#advanceJobClock();
     this.#isCheckpointing = false;
