@@ -218,7 +218,13 @@ describe.each([false, true])('leader failover (real transport: %s)', (realTransp
   });
 
   it('keeps a leader that refuses inbound connections but can still dial out', async () => {
-    expect(await measureFailovers(SEEDS, { realTransport }, closeListener)).toEqual(
+    const refuseWhileWatched: InjectFault = (cluster, leader, others) => {
+      const { network, scheduler } = cluster.world;
+      const endpoint = network.endpointAt(leader.address);
+      closeListener(cluster, leader, others);
+      scheduler.schedule(WATCH_MS, () => endpoint && network.listen(leader.address, endpoint));
+    };
+    expect(await measureFailovers(SEEDS, { realTransport }, refuseWhileWatched)).toEqual(
       new Array(SEEDS).fill(NEVER),
     );
   });
