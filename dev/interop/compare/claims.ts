@@ -32,6 +32,11 @@ const truncatedStream: Check = {
   testedIn: 'transport/network/snapshot-stream.test.ts',
 };
 
+const restoreOrder: Check = {
+  reason: "needs a snapshot store whose sinks cannot be read, which the scripts' store is not",
+  testedIn: 'raft/test/snapshot/blocking-restore.test.ts',
+};
+
 const CONSTANTS = 'reads the constants and the default config';
 const COMMANDS = 'applies ordinary, empty and rejected commands';
 const ERRORS = 'calls a follower and a stopped node';
@@ -39,6 +44,7 @@ const LOGS = 'logs an election and a failed request';
 const MEMBERSHIP = 'changes the membership and transfers leadership';
 const PEERS = 'reads peers.json';
 const PIPELINE = 'fills a pipeline with the default limit';
+const SLOW_FSM = 'inspects a node while its FSM blocks';
 const SNAPSHOTS = 'takes overlapping snapshots and restores one';
 const STARTUP = 'bootstraps, elects a leader and restarts';
 const UNCHECKED_ADD = 'adds an unchecked voter to a one-node cluster before it runs';
@@ -54,7 +60,10 @@ export const CLAIMS: Record<string, Record<string, Check>> = {
   },
   'docs/guides/custom-transports-and-stores.md': {
     'the same interfaces as hashicorp/raft': signature,
+    'the same drawbacks as in Go': restoreOrder,
   },
+  'docs/guides/worker-threads.md': { 'as hashicorp/raft runs it on its own goroutine': SLOW_FSM },
+  'docs/maintainers/safety-invariants.md': { 'load the snapshot, as in Go': restoreOrder },
   'docs/maintainers/behaviour.md': {
     'The default config has the same values as in Go': CONSTANTS,
     'Vote requests are checked in the same order as in Go': VOTES,
@@ -77,7 +86,7 @@ export const CLAIMS: Record<string, Record<string, Check>> = {
   },
   'docs/migration/differences-from-go.md': {
     'a membership change immediately, as Go does': UNCHECKED_REMOVE,
-    'As in Go, it can still vote': VOTES,
+    'As in Go, an empty server can still vote': VOTES,
     'message in `error`, as in Go': userLogger,
   },
   'docs/migration/mixed-clusters.md': {
@@ -86,6 +95,7 @@ export const CLAIMS: Record<string, Record<string, Check>> = {
       'dev/interop/import/stores.test.ts',
     ),
     'accepts any server, as Go does': UNCHECKED_ADD,
+    'such as hashicorp/raft v1.6': { reason: 'names an example, and compares nothing' },
   },
   'docs/migration/porting-from-go.md': {
     'is an ordinary response, as in Go': COMMANDS,
@@ -102,6 +112,12 @@ export const CLAIMS: Record<string, Record<string, Check>> = {
     'As in Go: wait for earlier commands, then confirm leadership': COMMANDS,
     'As in Go, a closed channel is always ready': 'receives from a closed channel',
     'the same gossip group as Go programs': otherLibrary('serf', 'dev/interop/gossip/serf.test.ts'),
+  },
+  'docs/operations/backup-and-restore.md': { 'before it loads it, as in Go': restoreOrder },
+  'docs/operations/monitoring.md': {
+    'Like hashicorp/raft, a Raft node also reports': {
+      reason: 'describes metric names, which no API call returns',
+    },
   },
   'docs/operations/disaster-recovery.md': { 'As in hashicorp/raft, an empty node votes': VOTES },
   'docs/operations/production-checklist.md': { 'As in hashicorp/raft, an empty node votes': VOTES },
@@ -141,7 +157,9 @@ export const CLAIMS: Record<string, Record<string, Check>> = {
     'Formats a configuration like Go': PEERS,
   },
   'raft/future.ts': { 'call `error()` as in Go': ERRORS },
+  'worker.ts': { 'as hashicorp/raft runs it on a goroutine': SLOW_FSM },
   'raft/node.ts': {
+    'before the FSM loads it, as in Go': restoreOrder,
     'makes the change immediately, as Go does': UNCHECKED_REMOVE,
     'adds the server immediately, as Go does': UNCHECKED_ADD,
     'As in Go, the caller closes it afterwards': SNAPSHOTS,

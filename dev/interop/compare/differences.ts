@@ -68,6 +68,19 @@ export const DIFFERENCE_SCRIPTS = {
     },
   },
 
+  'inspects a node while its FSM blocks': {
+    isHeavy: true,
+    async run(s) {
+      await s.cluster(['a']);
+      const apply = s.call('a', 'apply', { data: 'stall' });
+      const view = await s.view('a', ({ calls }) => calls.some((call) => call.includes('stall')));
+      return { respondsDuringApply: view.commands === 0, apply: await apply };
+    },
+    differences: {
+      respondsDuringApply: { documented: 'The FSM is slow', go: true, quorate: false },
+    },
+  },
+
   'adds a voter that is not running': {
     async run(s) {
       // quorate waits for 10 election timeouts, so shorten them.

@@ -14,6 +14,7 @@ import type { Faults } from './faults.ts';
 import { describeServers } from './library.ts';
 
 const MAX_RECORDED_CALLS = 50;
+const STALL_MS = 3000;
 
 function preview(bytes: Uint8Array | null): string {
   return new TextDecoder().decode(bytes?.subarray(0, 16));
@@ -21,7 +22,7 @@ function preview(bytes: Uint8Array | null): string {
 
 /**
  * An FSM that counts commands and records the calls that it receives. It throws on the command
- * `throw`, and returns an error for `reject`. Mirrors `journal.go`.
+ * `throw`, returns an error for `reject`, and blocks for a while on `stall`. Mirrors `journal.go`.
  */
 export class Journal implements FSM {
   commands = 0;
@@ -66,6 +67,7 @@ export class Journal implements FSM {
     const [data, extensions] = [preview(log.data), preview(log.extensions)];
     this.record(`${method} ${log.index} term=${log.term} data=${data} extensions=${extensions}`);
     if (data === 'throw') throw new Error('the FSM failed');
+    if (data === 'stall') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALL_MS);
     return data === 'reject' ? new Error('rejected') : ++this.commands;
   }
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -47,6 +48,8 @@ func (j *journal) handle(method string, log *raft.Log) any {
 	switch text {
 	case "throw":
 		panic("the FSM failed")
+	case "stall":
+		time.Sleep(3 * time.Second)
 	case "reject":
 		return errors.New("rejected")
 	}
