@@ -69,6 +69,8 @@ async function applyAll(cluster: ProcessCluster, leader: string, count: number):
 /** Kills the leader, waits for a new one, then restarts the old leader. */
 async function forceFailover(cluster: ProcessCluster): Promise<void> {
   const old = await cluster.leader();
+  // Servers that started empty do not campaign until they have an entry of the leader's term.
+  await cluster.request(old, 'barrier');
   await cluster.stop(old);
   const next = await cluster.leader();
   expect(next).not.toBe(old);
