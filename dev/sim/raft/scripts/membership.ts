@@ -134,7 +134,10 @@ export function joinUnchecked(cluster: SupervisedCluster, random: Random): void 
   for (let atMs = 300; atMs < 1700; atMs += randomInteger(random, 20, 150)) {
     cluster.later(atMs, () => {
       const leader = cluster.someLeader(random);
-      leader?.process?.deliver(0, () => leader.raft && change(leader, leader.raft));
+      leader?.process?.deliver(0, () => {
+        // A paused leader may get here after the faults have ended, and a change injects more.
+        if (leader.raft !== null && !cluster.faultsHaveEnded) change(leader, leader.raft);
+      });
     });
   }
 }
