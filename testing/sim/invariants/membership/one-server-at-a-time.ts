@@ -24,12 +24,16 @@ export const oneServerAtATime: Invariant = {
     const first = new Map<number, number>();
     /** The terms whose leader has been the sole voter, and so has committed without any reply. */
     const ledAlone = new Set<number>();
+    /** The index of each leader's latest change. A restart writes the last entry a second time. */
+    const lastChange = new Map<number, number>();
     const check = (node: NodeView, { index, term, data }: Log): void => {
       const before = data === null ? undefined : facts.configurationBefore(index, term);
       if (before === undefined || data === null) return;
       const count = votersThatDiffer(before, decodeConfiguration(data));
       if (count > 1) violated(`${node.id} changed ${count} voters at index ${index}`);
       if (facts.leaderOf(term) !== node.id || ledAlone.has(term)) return;
+      if (index <= (lastChange.get(term) ?? 0)) return;
+      lastChange.set(term, index);
       if (voterIDs(before).every((id) => id === node.id)) ledAlone.add(term);
       const from = first.get(term) ?? index;
       const holds = (id: string): boolean =>
