@@ -34,7 +34,7 @@ export type Job<T> = (signal: AbortSignal, token: number) => MaybePromise<T>;
 
 const ONCE_PREFIX = `${RESERVED_PREFIX}once/`;
 /** Lock name prefix of the empty jobs that advance the job clock. */
-const KEEP_PREFIX = `${RESERVED_PREFIX}keep/`;
+export const KEEP_PREFIX = `${RESERVED_PREFIX}keep/`;
 /** A restart loses the time since the last record, so the leader saves it up to this often. */
 const CHECKPOINT_MS = 60_000;
 
@@ -57,8 +57,14 @@ export class Jobs {
       this.#recordedMs = clock.monotonicMs();
     };
     locks.table.onDoneJobRequested = (name) => {
-      if (name.startsWith(ONCE_PREFIX) && isLeader())
-        runMicrotask(() => void this.#checkpoint(name));
+      if (!name.startsWith(ONCE_PREFIX) || !isLeader()) return;
+      const isDue = this.#isRetentionExpired(name) || this.#elapsedMs >= CHECKPOINT_MS;
+      if (isDue) runMicrotask(() => void this.#checkpoint());
+    };
+    // The first record of a new process would discard the time before that process started.
+    locks.table.onSessionOpened = () => {
+      if (isLeader() && locks.table.jobs.hasAny(ONCE_PREFIX))
+        runMicrotask(() => void this.#checkpoint());
     };
   }
 
@@ -139,9 +145,8 @@ export class Jobs {
   }
 
   /** Runs on the leader, because a caller that started recently cannot measure the elapsed time. */
-  async #checkpoint(name: string): Promise<void> {
-    const isDue = this.#isRetentionExpired(name) || this.#elapsedMs >= CHECKPOINT_MS;
-    if (!isDue || this.#isCheckpointing) return;
+  async #checkpoint(): Promise<void> {
+    if (this.#isCheckpointing) return;
     this.#isCheckpointing = true;
     await this.#advanceJobClock();
     this.#isCheckpointing = false;
