@@ -71,6 +71,8 @@ async function connect(from: TLSStreamLayer, to: TLSStreamLayer, host = '127.0.0
 
 const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 });
 const ec = (namedCurve: string) => generateKeyPairSync('ec', { namedCurve });
+const soon = validFrom(Date.now() + 240_000);
+const validSoon = (more: Buffer) => root.issue({ ...soon, ...withExtensions(more) });
 const tomorrow = validFrom(Date.now() + 86_400_000);
 
 describe('credentials with which members cannot connect', () => {
@@ -89,6 +91,13 @@ describe('credentials with which members cannot connect', () => {
     ['a server-only root', new PermissiveCA('web', caWith(usages(SERVER_AUTH))).issue(), PURPOSE],
     ['an intermediate CA that is valid from tomorrow', chainOf(tomorrow), 'is already valid'],
     ['a root that is valid from tomorrow', new PermissiveCA('new', tomorrow).issue(), 'is already'],
+    ['a server-only certificate that is valid soon', validSoon(usages(SERVER_AUTH)), PURPOSE],
+    ['a key that may not sign and is valid soon', validSoon(keyUsage(KEY_ENCIPHERMENT)), PURPOSE],
+    [
+      'a server-only intermediate CA that is valid soon',
+      chainOf({ ...soon, ...caWith(usages(SERVER_AUTH)) }),
+      PURPOSE,
+    ],
     ['a subject that is not text', root.issue({ subject: nameOf(der(0x30)) }), 'is not text'],
     [
       'an asynchronous allowedNames',
@@ -151,7 +160,8 @@ describe('credentials with which members can connect', () => {
   it.each([
     ['a wildcard', named(NO_COMMON_NAME, dns('*.raft.test'))],
     ['an IPv6 address', named(NO_COMMON_NAME, der(0x87, Buffer.alloc(16, 0x20)))],
-    ['a CA whose clock is slightly ahead', root.issue(validFrom(Date.now() + 240_000))],
+    ['a CA whose clock is slightly ahead', root.issue(soon)],
+    ['a signing key that is valid soon', validSoon(keyUsage(DIGITAL_SIGNATURE))],
   ])('may have %s', async (_what, options) => {
     await expect(open(options)).resolves.toBeDefined();
   });

@@ -13,6 +13,7 @@ import {
   parseCertificates,
   type TrustedCAs,
 } from './certificates.ts';
+import { parseDER } from './der.ts';
 import { MAX_HANDSHAKE_BYTES } from './handshake-gate.ts';
 import { checkNames } from './peer-certificate.ts';
 import { runTrialHandshake } from './trial-handshake.ts';
@@ -21,6 +22,10 @@ import { runTrialHandshake } from './trial-handshake.ts';
 const HANDSHAKE_MARGIN_BYTES = 256;
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
+const EXTENSIONS_TAG = 0xa3;
+const KEY_USAGE_ID = Buffer.from('551d0f', 'hex');
+/** The key usages `digitalSignature` and `keyAgreement`. OpenSSL requires one of a TLS client. */
+const AUTHENTICATION_BITS = 0x88;
 
 /** The checks that members apply to the names in each other's certificates. */
 interface NameChecks {
@@ -78,16 +83,47 @@ function hasHostName(certificate: X509Certificate): boolean {
   return names.some((name) => matches(name.replace('*', 'x'), certificate));
 }
 
-/** Throws if a certificate in the chain starts later than a difference in clocks can explain. */
-function checkValidSoon({ context, trustedCAs }: MemberCredentials): void {
+/** Without the extended key usage extension, a certificate is valid for any purpose. */
+function allowsBothRoles({ keyUsage = [SERVER_AUTH, CLIENT_AUTH] }: X509Certificate): boolean {
+  return keyUsage.includes(SERVER_AUTH) && keyUsage.includes(CLIENT_AUTH);
+}
+
+/** True unless the key usage extension forbids both signatures and key agreement. */
+function canAuthenticate({ raw }: X509Certificate): boolean {
+  const [signedPart] = parseDER({ content: raw }).flatMap(parseDER);
+  const fields = signedPart === undefined ? [] : parseDER(signedPart);
+  const lists = fields.filter(({ tag }) => tag === EXTENSIONS_TAG).flatMap(parseDER);
+  const extensions = lists.flatMap(parseDER).map(parseDER);
+  const keyUsage = extensions.find(([id]) => id?.content.equals(KEY_USAGE_ID));
+  const [bitString] = keyUsage?.slice(-1).flatMap(parseDER) ?? [];
+  // The first byte of a bit string counts its unused bits.
+  return bitString === undefined || ((bitString.content[1] ?? 0) & AUTHENTICATION_BITS) !== 0;
+}
+
+/**
+ * Checks a chain that is not valid yet. Throws if it starts later than a difference in clocks can
+ * explain, or if it has a wrong usage, which OpenSSL hides because it reports only its last error.
+ */
+function checkValidSoon({ chain, context, trustedCAs }: MemberCredentials): void {
   const presented = parseCertificates(String(context.cert));
   const signers = trustedCAs.members.filter((ca) => isSignedBy(presented, [ca]));
   const early = [...presented, ...signers].find(
     ({ validFrom }) => Date.parse(validFrom) > Date.now() + MAX_CLOCK_SKEW_MS,
   );
-  if (early === undefined) return;
-  const got = describeCertificate(early);
-  throw invalidConfig(`expected a certificate that is already valid, got ${got}`);
+  if (early !== undefined) {
+    const got = describeCertificate(early);
+    throw invalidConfig(`expected a certificate that is already valid, got ${got}`);
+  }
+  // The trust settings of a configured CA can override its usages.
+  const intermediates = presented
+    .slice(1)
+    .filter(({ raw }) => !trustedCAs.members.some((ca) => ca.raw.equals(raw)));
+  const unsuitable = canAuthenticate(chain.own)
+    ? [chain.own, ...intermediates].find((one) => !allowsBothRoles(one))
+    : chain.own;
+  if (unsuitable !== undefined) {
+    throw certificateMismatch('both server and client authentication', unsuitable);
+  }
 }
 
 /** Throws unless two members with these credentials could connect to each other. */
@@ -117,12 +153,6 @@ export function checkMemberCredentials(credentials: MemberCredentials): void {
       `members accept a TLS handshake of at most ${MAX_HANDSHAKE_BYTES} bytes, but this ` +
         `certificate chain needs about ${handshakeBytes}: use a shorter certificate chain`,
     );
-  }
-  // OpenSSL reports only its last error, so a certificate that is about to become valid hides a
-  // wrong usage. Without the extended key usage extension, a certificate is valid for any purpose.
-  const usages = chain.own.keyUsage ?? [SERVER_AUTH, CLIENT_AUTH];
-  if (!usages.includes(SERVER_AUTH) || !usages.includes(CLIENT_AUTH)) {
-    throw certificateMismatch('both server and client authentication', chain.own);
   }
   if (serverName !== undefined && !matches(serverName, chain.own)) {
     throw certificateMismatch(serverName, chain.own);
