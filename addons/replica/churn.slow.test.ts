@@ -1,6 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { MeterProvider } from '@opentelemetry/sdk-metrics';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { RecordingMeter } from '../../dev/fixtures/observer/metrics.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
@@ -8,7 +7,6 @@ import { areCollected } from '../../dev/processes/peer/memory.ts';
 import { silentLogger } from '../../index.ts';
 import type { Meter } from '../../observer/index.ts';
 import { replicatedMap, startReplica } from './index.ts';
-import { LockTable } from './locks/lock-table.ts';
 
 const COMMON = { cluster: 'test', logger: silentLogger };
 
@@ -52,21 +50,4 @@ it('names no metric after a peer', async () => {
   await worker.close();
   const names = meter.names.filter((name) => name.startsWith('raft.replication.heartbeat'));
   expect(names).toEqual(['raft.replication.heartbeat']);
-});
-
-it('drops expired jobs, although no process that runs one lives for `retention`', async () => {
-  const { leader, address } = await startLeader(new RecordingMeter());
-  onTestFinished(() => leader.close());
-  const snapshot = vi.spyOn(LockTable.prototype, 'snapshot');
-  onTestFinished(() => snapshot.mockRestore());
-  const retention = 1000;
-  for (const name of ['first', 'second']) {
-    await sleep(name === 'first' ? 0 : retention + 100);
-    const worker = await startWorker(address);
-    await worker.once(name, () => {}, { retention });
-    await worker.close();
-  }
-  await leader.raft?.snapshot();
-  const items: { kind: string }[] = snapshot.mock.results.at(-1)?.value;
-  expect(items.filter(({ kind }) => kind === 'job')).toMatchObject([{ name: '-once/second' }]);
 });

@@ -3,7 +3,6 @@ import {
   Configuration,
   type NodeStatus,
   type Raft,
-  RaftState,
   type ServerAddress,
   type ServerID,
   type Timeout,
@@ -20,7 +19,7 @@ import { readTimeout } from './arguments/call-timeout.ts';
 import { readName } from './arguments/replica-options.ts';
 import type { StateMachine } from './commands/state-machine.ts';
 import type { ReplicaEvents, ReplicaListener } from './events/listeners.ts';
-import { type Job, Jobs } from './locks/jobs.ts';
+import type { Job } from './locks/jobs.ts';
 import { type LockManager, newLockManager } from './locks/lock-manager.ts';
 import {
   type LeaseOptions,
@@ -127,14 +126,12 @@ export class Replica<
   /** Distributed locks with the Web Locks API: `replica.locks.request(name, callback)`. */
   readonly locks: LockManager;
   readonly #runner: ReplicaRunner;
-  readonly #jobs: Jobs;
   readonly #secrets: Secrets;
 
   /** @internal Use {@link startReplica}. */
   constructor(runner: ReplicaRunner, secrets: Secrets) {
     this.#secrets = secrets;
     this.#runner = runner;
-    this.#jobs = new Jobs(runner.locks, () => runner.raft?.state() === RaftState.Leader);
     this.id = runner.id;
     this.locks = newLockManager(runner.locks, (...until) => runner.syncUntil(...until));
     const names = runner.machineNames;
@@ -223,7 +220,7 @@ export class Replica<
    * @returns rejects with `ERR_INVALID_ARGUMENT`, and otherwise as `locks.request` does
    */
   lock(name: string, options: LockOptions = {}): Promise<ReleasableLock> {
-    return this.#call(() => this.#jobs.lock(name, options));
+    return this.#call(() => this.#runner.jobs.lock(name, options));
   }
 
   /**
@@ -238,7 +235,7 @@ export class Replica<
    *   `ERR_INVALID_ARGUMENT` or `ERR_NOT_APPLIED`, as `locks.request` does
    */
   singleton<T>(name: string, job: Job<T>, options: LeaseOptions = {}): Promise<T | undefined> {
-    return this.#call(() => this.#jobs.singleton(name, job, options));
+    return this.#call(() => this.#runner.jobs.singleton(name, job, options));
   }
 
   /**
@@ -253,7 +250,7 @@ export class Replica<
    *   may not be recorded as complete. Also rejects as {@link Replica.lock} does
    */
   once<T>(name: string, job: Job<T>, options: OnceOptions = {}): Promise<T | undefined> {
-    return this.#call(() => this.#jobs.once(name, job, options));
+    return this.#call(() => this.#runner.jobs.once(name, job, options));
   }
 
   /**

@@ -4,6 +4,7 @@ import {
   ErrLeadershipTransferInProgress,
   type Observation,
   type Raft,
+  RaftState,
   type ServerAddress,
   type ServerID,
   type Timeout,
@@ -27,6 +28,7 @@ import { boundDisklessLog } from './diskless-log.ts';
 import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
 import type { LocalNode } from './local-node.ts';
+import { Jobs } from './locks/jobs.ts';
 import { LOCKS, type LockCommand } from './locks/lock-command.ts';
 import { LockRunner } from './locks/lock-runner.ts';
 import { LockTable } from './locks/lock-table.ts';
@@ -73,6 +75,7 @@ export class ReplicaRunner {
   readonly events: NodeEvents;
   readonly membership: MembershipChanges;
   readonly locks: LockRunner;
+  readonly jobs: Jobs;
   readonly clock: Clock;
   readonly #parts: RunnerParts;
   readonly #detached = captureAsyncContext();
@@ -151,6 +154,10 @@ export class ReplicaRunner {
       maxRequests: limits.lockRequests,
       apply: (command, timeout) => this.#applyToLocks(command, timeout),
     });
+    this.jobs = new Jobs(this.locks, {
+      isLocal: () => node.raft?.state() === RaftState.Leader,
+      pendingTick: () => this.#detached(() => requests.pendingJobTick()),
+    });
 
     // Membership.
     const joining = new Joining({
@@ -190,6 +197,7 @@ export class ReplicaRunner {
       node,
       phases,
       joining,
+      jobs: this.jobs,
       admin,
       removed: () => void this.#stop(removedError(id)),
     });

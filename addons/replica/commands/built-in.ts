@@ -17,8 +17,6 @@ export interface BuiltInLog extends Log {
 export abstract class BuiltInMachine {
   /** Replaced with the replica's clock before the first command. */
   time = new ClusterClock();
-  /** Called while applying an entry with which a process opens its session. */
-  onSessionOpened: () => void = () => {};
   /** True while any item has an expiry time. Otherwise the leader writes no ticks. */
   abstract readonly hasDeadlines: boolean;
 

@@ -312,7 +312,6 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     this.#sessions.open(entry);
     this.#raiseVersions();
     if (entry.server === this.#options.server) this.#notifySession(entry.session);
-    for (const machine of this.#builtIn) machine.onSessionOpened();
   }
 
   *#tick(tick: Tick, log: Log): Steps {

@@ -131,6 +131,22 @@ describe('once', () => {
     expect(await callAfter(1950)).toBe(2);
   });
 
+  it("ignores the leader's elapsed time if another job was recorded since", async () => {
+    const cluster = new LockCluster();
+    const { a, b } = cluster;
+    await cluster.run(5000);
+    const stale = a.jobs.pendingTick;
+    b.askLeader = async () => stale;
+    let runs = 0;
+    void a.jobs.once('report', () => runs++, { retention: 2000 });
+    await cluster.run();
+    void b.jobs.once('other', () => {}, {});
+    await cluster.run();
+    void b.jobs.once('report', () => runs++, { retention: 2000 });
+    await cluster.run();
+    expect(runs).toBe(1);
+  });
+
   it('saves the elapsed part of `retention`, so that a restart does not lose it', async () => {
     const { cluster, a, b } = setup();
     a.isLeader = true;

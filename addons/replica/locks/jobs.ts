@@ -12,6 +12,7 @@ import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { nextTurn } from '../../../internal/time/next-turn.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
+import type { Tick } from '../time/cluster-clock.ts';
 import type { RecordCommand } from './lock-command.ts';
 import { parseLockCall, parseOnceOptions, RESERVED_PREFIX } from './lock-options.ts';
 import {
@@ -34,43 +35,53 @@ export type Job<T> = (signal: AbortSignal, token: number) => MaybePromise<T>;
 
 const ONCE_PREFIX = `${RESERVED_PREFIX}once/`;
 /** Lock name prefix of the empty jobs that advance the job clock. */
-export const KEEP_PREFIX = `${RESERVED_PREFIX}keep/`;
+const KEEP_PREFIX = `${RESERVED_PREFIX}keep/`;
 /** A restart loses the time since the last record, so the leader saves it up to this often. */
 const CHECKPOINT_MS = 60_000;
+
+/** The leader, which has usually been measuring the job clock for longer than a new process. */
+interface Leader {
+  /** True if this process is the leader. */
+  readonly isLocal: () => boolean;
+  /** Requests the leader's {@link Jobs.pendingTick}. */
+  readonly pendingTick: () => Promise<Tick>;
+}
 
 /** Implements `Replica.lock`, `singleton` and `once` on top of {@link LockRunner.hold}. */
 export class Jobs {
   readonly #locks: LockRunner;
   readonly #clock: Clock;
   readonly #apply: LockRunnerOptions['apply'];
+  readonly #leader: Leader;
   /** When this replica last applied a job completion record. */
   #recordedMs: number;
   #isCheckpointing = false;
+  #adopting: Promise<void> | null = null;
 
-  constructor(locks: LockRunner, isLeader: () => boolean) {
+  constructor(locks: LockRunner, leader: Leader) {
     const { clock, apply } = locks.options;
     this.#locks = locks;
     this.#clock = clock;
     this.#apply = apply;
+    this.#leader = leader;
     this.#recordedMs = clock.monotonicMs();
     locks.table.jobs.time.onTick = () => {
       this.#recordedMs = clock.monotonicMs();
     };
     locks.table.onDoneJobRequested = (name) => {
-      if (!name.startsWith(ONCE_PREFIX) || !isLeader()) return;
-      const isDue = this.#isRetentionExpired(name) || this.#elapsedMs >= CHECKPOINT_MS;
-      if (isDue) runMicrotask(() => void this.#checkpoint());
-    };
-    // The first record of a new process would discard the time before that process started.
-    locks.table.onSessionOpened = () => {
-      if (isLeader() && locks.table.jobs.hasAny(ONCE_PREFIX))
-        runMicrotask(() => void this.#checkpoint());
+      if (name.startsWith(ONCE_PREFIX) && leader.isLocal())
+        runMicrotask(() => void this.#checkpoint(name));
     };
   }
 
   /** The time since the last record, which the job clock has not counted yet. */
   get #elapsedMs(): number {
     return this.#clock.monotonicMs() - this.#recordedMs;
+  }
+
+  /** The tick of the job clock that this process would record now. */
+  get pendingTick(): Tick {
+    return { tick: this.#locks.table.jobs.time.nextTick, elapsedMs: this.#elapsedMs };
   }
 
   async lock(name: unknown, options: unknown): Promise<ReleasableLock> {
@@ -145,8 +156,9 @@ export class Jobs {
   }
 
   /** Runs on the leader, because a caller that started recently cannot measure the elapsed time. */
-  async #checkpoint(): Promise<void> {
-    if (this.#isCheckpointing) return;
+  async #checkpoint(name: string): Promise<void> {
+    const isDue = this.#isRetentionExpired(name) || this.#elapsedMs >= CHECKPOINT_MS;
+    if (!isDue || this.#isCheckpointing) return;
     this.#isCheckpointing = true;
     await this.#advanceJobClock();
     this.#isCheckpointing = false;
@@ -166,15 +178,27 @@ export class Jobs {
     }
   }
 
+  /**
+   * A process cannot measure the time before it started, so its first record would discard that
+   * time. If only short-lived processes ran jobs, the job clock would hardly advance.
+   */
+  async #adoptLeaderTime(): Promise<void> {
+    if (this.#leader.isLocal()) return;
+    // A failure is harmless: jobs are remembered for longer.
+    const measured = await this.#leader.pendingTick().catch(() => null);
+    if (measured?.tick !== this.pendingTick.tick) return;
+    this.#recordedMs = Math.min(this.#recordedMs, this.#clock.monotonicMs() - measured.elapsedMs);
+  }
+
   /** Records a job as done. Throws `ERR_LOCK_LOST` or `ERR_OUTCOME_UNKNOWN`. */
   async #record(
     call: HoldCall,
     record: { readonly token: number; readonly keepMs: number; readonly releases: boolean },
   ): Promise<void> {
-    const tick = this.#locks.table.jobs.time.nextTick;
-    const elapsedMs = this.#elapsedMs;
+    this.#adopting ??= this.#adoptLeaderTime();
+    await this.#adopting;
     const timeoutMs = Math.max(call.ttlMs, DEFAULT_TIMEOUT_MS);
-    const command = { kind: 'record', ...record, tick, elapsedMs } as const;
+    const command = { kind: 'record', ...record, ...this.pendingTick } as const;
     const isHeld = await this.#applyRecord(command, timeoutMs).catch((thrown: unknown) => {
       const cause = asError(thrown);
       const text = `no quorum confirmed that ${describe(call.name)} completed: ${cause.message}`;

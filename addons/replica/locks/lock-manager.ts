@@ -3,14 +3,13 @@ import { assertOptions, throwInvalid } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { rejectNextTurn } from '../../../internal/time/next-turn.ts';
 import { readTimeout } from '../arguments/call-timeout.ts';
-import { KEEP_PREFIX } from './jobs.ts';
 import type { LockMode } from './lock-command.ts';
 import { type LockRequestOptions, parseLockCall } from './lock-options.ts';
 import type { Lock, LockRunner } from './lock-runner.ts';
 
 /** Describes a held lock or a pending request. */
 export interface LockInfo {
-  /** The lock name. Jobs use `-singleton/NAME` and `-once/NAME`. */
+  /** The lock name. Jobs use `-singleton/NAME`, `-once/NAME` and `-keep/NUMBER`. */
   name: string;
   /** The lock mode. */
   mode: LockMode;
@@ -111,7 +110,6 @@ export function newLockManager(locks: LockRunner, syncUntil: SyncUntil): LockMan
       }
       const found: LockManagerSnapshot = { held: [], pending: [] };
       for (const { name, mode, server, token } of locks.table.list()) {
-        if (name.startsWith(KEEP_PREFIX)) continue;
         (token === null ? found.pending : found.held).push({ name, mode, clientId: server });
       }
       return found;

@@ -25,14 +25,6 @@ class CompletedJobs {
     return (this.#expiryMs.get(name) ?? -1) >= this.time.timeMs;
   }
 
-  /** True if any remembered job has a lock name with this prefix. */
-  hasAny(prefix: string): boolean {
-    for (const name of this.#expiryMs.keys()) {
-      if (name.startsWith(prefix) && this.has(name)) return true;
-    }
-    return false;
-  }
-
   /** True if the job is remembered now, and would not be after another `elapsedMs`. */
   expiresWithin(name: string, elapsedMs: number): boolean {
     return this.has(name) && (this.#expiryMs.get(name) ?? 0) < this.time.timeMs + elapsedMs;

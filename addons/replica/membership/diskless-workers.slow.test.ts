@@ -185,3 +185,16 @@ it('expires `retention` for a diskless worker that started after the job was rec
   await all.run(200);
   expect(await once(late)).toBe('ran');
 });
+
+it('expires jobs although no diskless worker lives for their `retention`', async () => {
+  const { all, first } = await startCluster(1);
+  const once = (worker: typeof first, name: string) =>
+    all.call(worker, async () => worker.replica?.once(name, () => 'ran', { retention: 5000 }));
+  await once(first, 'old');
+  await all.run(5000);
+  const late = all.addDisklessWorker('late');
+  all.start([late]);
+  await all.allReady();
+  await once(late, 'new');
+  expect([await once(late, 'old'), await once(late, 'new')]).toEqual(['ran', undefined]);
+});

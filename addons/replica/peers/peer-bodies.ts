@@ -20,6 +20,7 @@ import type { Applicant } from '../membership/leader-duties.ts';
 import type { Admission } from '../membership/phase-types.ts';
 import type { ClusterHealth, VoterReport } from '../membership/voter-watch.ts';
 import { REPLICA_LIMITS } from '../replica-limits.ts';
+import type { Tick } from '../time/cluster-clock.ts';
 import type { Addressee } from './replica-protocol.ts';
 
 /**
@@ -42,6 +43,11 @@ export const parseAddressee = bodyParser(
 );
 
 export const parseIndex = bodyParser('an index', assertIndex);
+
+export const parseTick = bodyParser(
+  'tick',
+  objectOf<Tick>({ tick: assertIndex, elapsedMs: assertFiniteNumber }),
+);
 
 export const parseAdmission = bodyParser(
   'admission',

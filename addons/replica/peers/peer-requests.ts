@@ -21,6 +21,7 @@ import type { Admission } from '../membership/phase-types.ts';
 import type { Phases } from '../membership/phases.ts';
 import type { ClusterHealth, VoterReport } from '../membership/voter-watch.ts';
 import type { RunnerParts } from '../runner-parts.ts';
+import type { Tick } from '../time/cluster-clock.ts';
 import {
   parseAdmission,
   parseHealth,
@@ -28,6 +29,7 @@ import {
   parseIntroduction,
   parseRejection,
   parseReport,
+  parseTick,
 } from './peer-bodies.ts';
 import { type Addressee, RequestKind } from './replica-protocol.ts';
 
@@ -160,6 +162,11 @@ export class PeerRequests {
       return this.#requestReadIndex();
     });
     return this.#reading;
+  }
+
+  /** Returns the leader's `Jobs.pendingTick`. */
+  async pendingJobTick(): Promise<Tick> {
+    return parseTick(await this.#send(this.#leader(), RequestKind.JobClock, []));
   }
 
   /** Closes all outgoing connections. */

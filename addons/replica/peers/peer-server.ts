@@ -8,6 +8,7 @@ import { FIRST_ADMIN_KIND, truncateErrorText } from '../../admin/protocol/frames
 import { RequestServer } from '../../admin/protocol/request-server.ts';
 import type { AdminServer } from '../../admin/requests/admin-server.ts';
 import type { LocalNode } from '../local-node.ts';
+import type { Jobs } from '../locks/jobs.ts';
 import type { Joining } from '../membership/joining.ts';
 import type { Phases } from '../membership/phases.ts';
 import type { RunnerParts } from '../runner-parts.ts';
@@ -32,6 +33,7 @@ interface PeerServerOptions
   readonly node: Readonly<LocalNode>;
   readonly phases: Pick<Phases, 'invite'>;
   readonly joining: Pick<Joining, 'introduce'>;
+  readonly jobs: Pick<Jobs, 'pendingTick'>;
   readonly admin: AdminServer;
   /** Called when a member reports that this replica was permanently removed. */
   readonly removed: () => void;
@@ -87,7 +89,7 @@ export class PeerServer {
     const [cluster, clusterID, id, ...items] = Array.isArray(body) ? body : [];
     this.#assertAddressee(parseAddressee({ cluster, clusterID, id }));
     const [item] = items;
-    const { node, phases, joining } = this.#options;
+    const { node, phases, joining, jobs } = this.#options;
     if (kind === RequestKind.Invite) phases.invite(parseText(item));
     if (kind === RequestKind.Invite || kind === RequestKind.Hello) return joining.introduce();
     // An empty replica is not a member yet, so no cluster can have removed it.
@@ -108,6 +110,8 @@ export class PeerServer {
       }
       case RequestKind.ReadIndex:
         return duties.readIndex();
+      case RequestKind.JobClock:
+        return jobs.pendingTick;
       case RequestKind.Stats:
         duties.voters.updateHealth(parseHealth(item));
         return duties.voters.report();

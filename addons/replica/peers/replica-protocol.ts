@@ -35,6 +35,8 @@ export const RequestKind = Object.freeze({
   Admit: 9,
   /** Asks whether the voter that the sender replaces has been removed. */
   Replaced: 12,
+  /** Asks how much time has passed since the last `once` job was recorded. */
+  JobClock: 13,
 } as const);
 /** A {@link RequestKind} value. */
 export type RequestKind = (typeof RequestKind)[keyof typeof RequestKind];

@@ -196,7 +196,8 @@ export function* queryIsCurrent(history: History): Iterable<string> {
     const all = [...held, ...pending];
     const missing = surplus(holders.map(listed), held) ?? surplus(own.map(listed), all);
     if (missing !== undefined) yield `${id} at ${ms(calledAt)} lacks ${missing}`;
-    const extra = surplus(all, possible.map(listed));
+    const requested = all.filter(({ name }) => !name.startsWith('-keep/'));
+    const extra = surplus(requested, possible.map(listed));
     if (extra !== undefined) yield `${id} at ${ms(calledAt)} lists ${extra}, which was gone`;
     for (const { name, mode } of all) {
       const modes = held.filter((item) => item.name === name).map((item) => item.mode);
