@@ -139,3 +139,26 @@ it('starts with a corrupt entry before the gap that a user restore leaves', asyn
   expect(terms.runs).toEqual([{ first: 5, last: 6, term: 3 }]);
   expect([await store.firstIndex(), await store.lastIndex()]).toEqual([5, 6]);
 });
+
+it.each([
+  { log: 'an otherwise intact log', covered: [] },
+  { log: 'a log whose first entry is also corrupt', covered: [1] },
+])(
+  'never ignores a corrupt entry that it reads after the snapshot in $log',
+  async ({ covered }) => {
+    const corruption = new RaftError('ERR_STORE_CORRUPT', 'corrupt on disk');
+    // The entries that a binary search reads depend on where it starts, so try every position.
+    for (let corrupt = 11; corrupt <= 40; corrupt += 1) {
+      const { store } = storeOf(1, [15, 25], null);
+      let wasRead = false;
+      store.onRead = (index) => {
+        wasRead ||= index === corrupt;
+        if ([corrupt, ...covered].includes(index)) throw corruption;
+      };
+      const started = readTermsAtStartup(store, { index: 10, term: 1 }, silentLogger);
+      const outcome = await started.catch((error: unknown) => error);
+      expect(outcome === corruption, `entry ${corrupt}`).toBe(wasRead);
+      if (wasRead) expect(await store.firstIndex()).toBe(1);
+    }
+  },
+);

@@ -30,6 +30,7 @@ export async function readTermIndex(
   logs: LogStore,
   snapshotIndex: number,
   from = 0,
+  read: ReadTerm = (index) => readTerm(logs, index),
 ): Promise<TermIndex> {
   const first = Math.max(await logs.firstIndex(), from);
   const last = await logs.lastIndex();
@@ -38,7 +39,6 @@ export async function readTermIndex(
     const text = `invalid log bounds: first index ${first}, last index ${last}`;
     throw new RaftError('ERR_STATE_CORRUPT', text);
   }
-  const read: ReadTerm = (index) => readTerm(logs, index);
   const runs: TermRun[] = [];
   const holeInside = snapshotIndex > first && snapshotIndex < last;
   if (holeInside && (await read(snapshotIndex)) === undefined) {
@@ -60,10 +60,17 @@ export async function readIntactTerms(
   logs: LogStore,
   snapshot: SnapshotEnd | null,
 ): Promise<{ readonly terms: TermIndex; readonly corruption: Error | null }> {
+  let lastReadIndex = 0;
+  const read: ReadTerm = (index) => {
+    lastReadIndex = index;
+    return readTerm(logs, index);
+  };
   try {
-    return { terms: await readTermIndex(logs, snapshot?.index ?? 0), corruption: null };
+    return { terms: await readTermIndex(logs, snapshot?.index ?? 0, 0, read), corruption: null };
   } catch (error) {
     if (snapshot === null || !hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
+    // The second search reads other entries, so it could miss corruption after the snapshot.
+    if (lastReadIndex > snapshot.index) throw error;
     return { terms: await readTermsFromSnapshot(logs, snapshot), corruption: asError(error) };
   }
 }
@@ -79,10 +86,10 @@ async function readTermsFromSnapshot(
   { index, term }: SnapshotEnd,
 ): Promise<TermIndex> {
   if ((await logs.lastIndex()) <= index) return new TermIndex();
+  let hasEntry: boolean;
   try {
     // A user restore leaves no entry at the snapshot's index.
-    const hasEntry = (await readTerm(logs, index)) !== undefined;
-    return await readTermIndex(logs, index, hasEntry ? index : index + 1);
+    hasEntry = (await readTerm(logs, index)) !== undefined;
   } catch (error) {
     if (!hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
     const later = await readTermIndex(logs, index, index + 1);
@@ -90,6 +97,7 @@ async function readTermsFromSnapshot(
     if (isCommitted || later.termAt(index + 1) === term) return later;
     throw error;
   }
+  return await readTermIndex(logs, index, hasEntry ? index : index + 1);
 }
 
 /** Like {@link readIntactTerms}, but also deletes the omitted entries. */
