@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import process from 'node:process';
+import { getHeapStatistics } from 'node:v8';
 import { expect, it, vi } from 'vitest';
 
 const FLAG = '--external-memory-accounted-in-global-limit';
@@ -9,7 +10,7 @@ async function tuneOn(versions: object | undefined) {
   const freshCopy = `./gc.ts?${crypto.randomUUID()}`;
   const gc: typeof import('./gc.ts') = await import(freshCopy);
   const flags: string[] = [];
-  const v8 = { setFlagsFromString: (flag: string) => flags.push(flag) };
+  const v8 = { setFlagsFromString: (flag: string) => flags.push(flag), getHeapStatistics };
   vi.stubGlobal('process', versions && { versions, getBuiltinModule: () => v8 });
   const results = [gc.tuneGC(), gc.tuneGC()];
   vi.unstubAllGlobals();

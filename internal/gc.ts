@@ -8,6 +8,18 @@ const EXTERNAL_MEMORY_FLAG = '--external-memory-accounted-in-global-limit';
 /** V8 has no feature test for flags, and prints an error if it is given an unknown one. */
 const NODE_MAJORS_WITH_FLAG = [24, 25, 26];
 
+/**
+ * V8 sets the threshold of the next full collection in proportion to the live memory, which is
+ * too low with a small heap. This much ballast raises it.
+ */
+const BALLAST_BYTES = 64 << 20;
+/**
+ * V8 caps that threshold according to the heap limit. Under a low cap, the ballast leaves no room
+ * for other buffers, and costs up to 60% of the throughput. On Node.js 24, this limit corresponds to
+ * `--max-old-space-size=64`, because it includes a young generation of up to 192 MiB.
+ */
+const SMALL_HEAP_LIMIT_BYTES = 256 << 20;
+
 const FILLER_BYTES = 4096;
 /** An array of doubles, which V8 clones with a single `memcpy`. */
 const FILLER = new Array<number>(FILLER_BYTES / Float64Array.BYTES_PER_ELEMENT).fill(0.5);
@@ -21,7 +33,8 @@ const LARGE_HEAP_FACTOR = 3;
 /** The heap is measured again after this many buffer bytes. */
 const MEASUREMENT_INTERVAL_BYTES = 16 << 20;
 
-let isTuned = false;
+/** Set by {@link tuneGC}. It is never written, so the operating system maps no pages for it. */
+let ballast: ArrayBuffer | null = null;
 let hasLargeHeap = false;
 let bytesUntilMeasurement = 0;
 
@@ -36,22 +49,30 @@ export let filler: readonly unknown[] = [];
  * once at startup, on the thread that runs Raft. Repeated calls are harmless.
  *
  * By default, V8 collects the entire heap whenever a few tens of megabytes of buffers accumulate.
- * In a service with a large heap, that limits throughput for commands above 1 KiB, and the pauses
- * can trigger leader elections. This function sets V8's
- * `--external-memory-accounted-in-global-limit` flag, which scales the threshold with the heap.
+ * That limits throughput for commands above 1 KiB, and with a large heap, the pauses can trigger
+ * leader elections. This function raises the threshold in two ways:
+ *
+ * - It sets V8's `--external-memory-accounted-in-global-limit` flag, which scales the threshold
+ *   with the memory in use.
+ * - It keeps an untouched 64 MiB `ArrayBuffer`, which Go programmers know as a memory ballast, so
+ *   that a small heap benefits too. The ballast adds 64 MiB to `external` and `arrayBuffers` in
+ *   `process.memoryUsage()`, but nothing to `rss` or `heapUsed`. It is omitted if V8's heap limit
+ *   is 256 MiB or less.
  *
  * The flag applies to the whole process, so quorate never sets it implicitly. Unused buffers are
- * freed later, which raises peak memory usage. There is no Go equivalent.
+ * freed later, which can raise peak memory usage. The closest equivalent in Go is raising `GOGC`.
  *
  * @returns `true` if the flag is set, which requires Node.js 24, 25 or 26. On any other runtime
  *   the function does nothing and returns `false`.
  */
 export function tuneGC(): boolean {
-  if (!isTuned && supportsFlag()) {
-    globalThis.process.getBuiltinModule('node:v8').setFlagsFromString(EXTERNAL_MEMORY_FLAG);
-    isTuned = true;
+  if (ballast === null && supportsFlag()) {
+    const v8 = globalThis.process.getBuiltinModule('node:v8');
+    v8.setFlagsFromString(EXTERNAL_MEMORY_FLAG);
+    const hasRoom = v8.getHeapStatistics().heap_size_limit > SMALL_HEAP_LIMIT_BYTES;
+    ballast = new ArrayBuffer(hasRoom ? BALLAST_BYTES : 0);
   }
-  return isTuned;
+  return ballast !== null;
 }
 
 function supportsFlag(): boolean {
@@ -76,7 +97,7 @@ function oldGenerationBytes(): number {
  * 64 KiB, that doubles the throughput. With a small heap, it would cost about 15%.
  */
 export function fillYoungHeap(bufferBytes: number): void {
-  if (isTuned) return;
+  if (ballast !== null) return;
   bytesUntilMeasurement -= bufferBytes;
   if (bytesUntilMeasurement < 0) {
     hasLargeHeap = oldGenerationBytes() >= LARGE_HEAP_BYTES;
