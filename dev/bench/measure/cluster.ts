@@ -27,11 +27,13 @@ export const WAIT_MS = 60_000;
 
 /** Starts three empty nodes. Log compaction is disabled unless `config` enables it. */
 export function startCluster(
-  { kind, store, hasProxies, hasLargeBatches, tunesGC, ballast = 0, customers = 0 }: NodeContender,
+  contender: NodeContender,
   config: object = {},
   writers = FILL_LOAD.concurrency,
 ): Promise<ProcessCluster> {
+  const { kind, store, hasLargeBatches, tunesGC, ballast = 0, customers = 0 } = contender;
   const args = ['--store', store, '--snapshots', 'file'];
+  if (contender.hasWorkerFSM) args.push('--fsm', 'worker-fsm');
   args.push('--ballast', String(ballast), '--customers', String(customers));
   if (tunesGC && kind === 'ts') args.push('--tune-gc');
   const env = { ...process.env, GOGC: String(tunesGC ? TUNED_GOGC : DEFAULT_GOGC) };
@@ -48,7 +50,7 @@ export function startCluster(
   const metrics = kind === 'go' ? { noLegacyTelemetry: true } : {};
   const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...metrics, ...batches, ...config };
   const specs = NODE_NAMES.map((id) => ({ id, kind, args, env, config: all }));
-  return ProcessCluster.started(specs, hasProxies);
+  return ProcessCluster.started(specs, contender.hasProxies);
 }
 
 /** Implements a runner's `logs` and `close` for a cluster. */

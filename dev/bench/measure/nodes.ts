@@ -7,7 +7,7 @@ import type { NodeContender } from '../plan/contenders.ts';
 import type { RoundDuration } from '../plan/plan.ts';
 import type { Clients, NodeTask } from '../plan/rows.ts';
 import { clusterHooks, fill, startCluster, steadyClusterHooks, WAIT_MS } from './cluster.ts';
-import { failoverRunner } from './failover.ts';
+import { failoverRunner, slowCommandRunner } from './downtime.ts';
 import { sampleLoad } from './load.ts';
 import { costOf } from './process-cost.ts';
 import type { Runner, Sample } from './round.ts';
@@ -174,6 +174,8 @@ export async function nodeTaskRunner(task: NodeTask, who: NodeContender): Promis
       );
     case 'failover':
       return failoverRunner(task.how, who);
+    case 'slowCommand':
+      return slowCommandRunner(task.blockMs, who);
     case 'catchUp':
       return catchUpRunner(task.entries, who);
     case 'restart':

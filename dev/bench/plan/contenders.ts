@@ -18,6 +18,8 @@ export interface NodeContender extends BaseContender {
   readonly ballast?: number;
   /** Number of records in the customer FSM, which replaces the counting FSM. */
   readonly customers?: number;
+  /** The FSM runs in its own thread, with `newWorkerFSM`. */
+  readonly hasWorkerFSM?: boolean;
   /** The leader asks for a leadership transfer before it stops. */
   readonly transfersFirst?: boolean;
   /** Routes each link through a proxy, which accepts connections even if its node is down. */
@@ -41,6 +43,7 @@ export type Contender =
 
 const node = { name: 'quorate, WAL', kind: 'ts', store: 'wal' } as const;
 const go = { name: 'Go, raft-wal', kind: 'go', store: 'wal' } as const;
+const lmdb = { ...node, name: 'quorate, LMDB', store: 'lmdb' } as const;
 const replica = { name: 'quorate replica', kind: 'replica', machine: 'replicatedMap' } as const;
 
 export const contenders = {
@@ -48,7 +51,9 @@ export const contenders = {
   proxied: { ...node, name: 'behind proxies', hasProxies: true },
   go,
   goTransfer: { ...go, name: 'Go, `LeadershipTransfer` first', transfersFirst: true },
-  lmdb: { ...node, name: 'quorate, LMDB', store: 'lmdb' },
+  lmdb,
+  inlineFSM: { ...lmdb, name: 'quorate, inline FSM' },
+  workerFSM: { ...lmdb, name: 'quorate, `newWorkerFSM`', hasWorkerFSM: true },
   bolt: { ...go, name: 'Go, BoltDB', store: 'boltdb' },
   replica,
   follower: { ...replica, name: 'on a follower', isOnFollower: true },

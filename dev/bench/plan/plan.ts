@@ -63,7 +63,7 @@ export function parsePlan(args: string[]): Plan {
 /** Measured rounds per contender: more for failovers, which vary widely, and fewer for long rows. */
 export function roundsOf({ kind }: Row, { rounds }: Plan): number {
   if (kind === 'service') return Math.min(rounds, 2);
-  if (kind === 'large' || kind === 'install') return Math.min(rounds, 3);
+  if (kind === 'large' || kind === 'install' || kind === 'slowCommand') return Math.min(rounds, 3);
   return kind === 'failover' ? Math.ceil(1.4 * rounds) : rounds;
 }
 
@@ -85,6 +85,8 @@ function costSeconds(row: Row, { length, divisor }: Plan): [setup: number, round
       return [start, 1.1 * row.seconds];
     case 'failover':
       return [start, 2.5];
+    case 'slowCommand':
+      return [start, (3 * row.blockMs) / 1000];
     case 'large':
       return [start + 15 / divisor, 1 + 3 / divisor];
     default:

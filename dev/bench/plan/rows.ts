@@ -46,6 +46,8 @@ export type NodeTask =
   | ({ readonly kind: 'cold' } & Clients)
   /** The highest write latency during a leader failover. */
   | { readonly kind: 'failover'; readonly how: 'kill' | 'SIGTERM' }
+  /** The highest write latency around a command that blocks the FSM. */
+  | { readonly kind: 'slowCommand'; readonly blockMs: number }
   /** A follower has lost its disk, and gets `entries` again. */
   | { readonly kind: 'catchUp'; readonly entries: number }
   /** All nodes start again on a log of `entries`, until a linearizable read is answered. */
@@ -61,7 +63,7 @@ export type Row =
   | (Compared<ReplicaContender> & { readonly kind: 'large' } & LargeState)
   | (Compared<NodeContender> & NodeTask);
 
-const { node, go, lmdb, bolt, replica, durable, inMemory } = contenders;
+const { node, go, lmdb, bolt, replica, durable, inMemory, inlineFSM, workerFSM } = contenders;
 const WITH_ETCD = versus<Contender>(replica, contenders.etcd);
 const KIB = 1024;
 const USUAL_BYTES = 256;
@@ -88,25 +90,47 @@ function batching(contender: NodeContender): NodeContender {
   return { ...contender, hasLargeBatches: true };
 }
 
+function withTunedGC(contender: NodeContender): NodeContender {
+  return { ...contender, tunesGC: true };
+}
+
 function fullyTuned(contender: NodeContender): NodeContender {
-  return { ...batching(contender), tunesGC: true };
+  return withTunedGC(batching(contender));
+}
+
+/** Each store, tuned and with its defaults. */
+function everyStore(tune: (contender: NodeContender) => NodeContender): Sides<Contender> {
+  return {
+    ours: [lmdb, node].flatMap((ours) => [tune(ours), { ...ours, isReference: true }]),
+    baselines: [bolt, go].flatMap((baseline) => [tune(baseline), baseline]),
+  };
 }
 
 function writeRows(): Row[] {
-  const ours = [batching(lmdb), batching(node)];
-  const tuned = { ours, baselines: [bolt, batching(bolt), go, batching(go)] };
-  const crowded = {
-    ours: [...ours, { ...lmdb, isReference: true }],
-    // With this many writers, raft-wal is about four times as fast with large batches as without.
-    baselines: [bolt, batching(bolt), batching(go)],
-  };
+  const stores = everyStore(fullyTuned);
   return [
     // A single writer has nothing to batch.
-    load('write/1', { ours: [lmdb, node], baselines: [bolt, go] }, 'write', 1),
-    load('write/64', tuned, 'write', 64),
-    load('write/1024', crowded, 'write', 1024),
-    load('write/4k', tuned, 'write', 256, 4 * KIB),
-    load('write/64k', tuned, 'write', 16, 64 * KIB),
+    load('write/1', everyStore(withTunedGC), 'write', 1),
+    load('write/64', stores, 'write', 64),
+    load('write/1024', stores, 'write', 1024),
+    load('write/4k', stores, 'write', 256, 4 * KIB),
+    load('write/64k', stores, 'write', 16, 64 * KIB),
+  ];
+}
+
+function workerFSMRows(divisor: number): Row[] {
+  const blockMs = 2000 / divisor;
+  const placements = versus<Contender>(workerFSM, inlineFSM);
+  return [
+    {
+      kind: 'slowCommand',
+      id: 'slow/command',
+      name: `a command of ${blockMs / 1000} s`,
+      ours: [workerFSM, inlineFSM],
+      baselines: [bolt],
+      blockMs,
+    },
+    ...[1, 64, 1024].map((writers) => load(`worker/${writers}`, placements, 'write', writers)),
   ];
 }
 
@@ -148,6 +172,10 @@ export function defaultRows(divisor: number): Row[] {
   const maps = versus<ReplicaContender>(durable, inMemory);
   return [
     ...writeRows(),
+    ...[1, 64].map((readers) =>
+      load(`read/${readers}`, versus<Contender>(node, go), 'read', readers),
+    ),
+    ...workerFSMRows(divisor),
     ...largeHeapRows(divisor),
     {
       kind: 'failover',
@@ -183,7 +211,6 @@ export function extraRows(divisor: number): Row[] {
     ...[1, 16, 200].map((waiters) => load(`lock/${waiters}`, WITH_ETCD, 'lock', waiters)),
     load('more/etcd-reads', WITH_ETCD, 'read', 64),
     load('more/replica', versus<Contender>(contenders.counter, node), 'write', 64),
-    load('more/reads', sides, 'read', 64),
     { kind: 'cold', id: 'more/cold', name: '1 writer, new processes', ...sides, ...alone },
     { kind: 'install', id: 'more/install', name: `install, ${1 / divisor} GB`, ...sides, bytes },
     { kind: 'idle', id: 'more/idle', name: 'memory when idle', ...sides },

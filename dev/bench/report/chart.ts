@@ -28,7 +28,13 @@ const ROW_GAP = 12;
 const MARGIN = 20;
 const TITLE_HEIGHT = 36;
 const FOOTER_HEIGHT = 66;
-const COLORS = { quorate: '#2f81f7', bolt: '#afb8c1', wal: '#6e7781' };
+/** The systems in the order of their bars, which puts each store next to its Go counterpart. */
+const COLORS = new Map<string, string>([
+  [contenders.lmdb.name, '#79b8ff'],
+  [contenders.bolt.name, '#afb8c1'],
+  [contenders.node.name, '#2f81f7'],
+  [contenders.go.name, '#6e7781'],
+]);
 /** The chart sets its own background, because the web page's theme may differ from the system's. */
 const STYLE = `<style>
   svg { background: #ffffff; color: #1f2328; }
@@ -37,6 +43,7 @@ const STYLE = `<style>
 const COLUMNS = [
   [{ title: 'Writes per second (higher is better)', ids: /^write\// }],
   [
+    { title: 'Linearizable reads per second (higher is better)', ids: /^read\// },
     { title: 'Failover time (lower is better)', ids: /^recovery\/kill$/ },
     { title: 'Latency during snapshots (lower is better)', ids: /^service\// },
   ],
@@ -47,21 +54,16 @@ function text(content: string, x: number, y: number, options: Plot.TextOptions =
 }
 
 function barsOf(row: RowResult): Series[] {
-  const ours = comparedSeries(row).filter(
-    ({ contender }) => contender.name === contenders.lmdb.name,
+  const all = [...comparedSeries(row), ...fasterConfigurations(row)];
+  return [...COLORS.keys()].flatMap((name) =>
+    all.filter(({ contender }) => contender.name === name),
   );
-  return [...ours, ...fasterConfigurations(row)];
-}
-
-function colorOf({ contender }: Series): string {
-  if (contender.kind !== 'go') return COLORS.quorate;
-  return contender.store === 'boltdb' ? COLORS.bolt : COLORS.wal;
 }
 
 /** A row's name and bars. The longest bar has the same length in every row. */
 function drawRow(row: RowResult, left: number, top: number): Plot.Markish[] {
   const bars = barsOf(row).map((series) => ({
-    fill: colorOf(series),
+    fill: COLORS.get(series.contender.name) ?? 'none',
     label: series.contender.name,
     value: medianOf(series),
   }));
@@ -89,7 +91,7 @@ function drawRow(row: RowResult, left: number, top: number): Plot.Markish[] {
   ];
 }
 
-/** Draws LMDB against Go's faster configurations, as SVG. */
+/** Draws each store against the faster configuration of its Go counterpart, as SVG. */
 export function renderChart({ rows, machine }: Results): string {
   const marks: Plot.Markish[] = [];
   let height = 0;

@@ -4,7 +4,6 @@ import { formatNumber, formatRange, formatRatio, formatTable, wrap } from './mar
 import {
   comparedSeries,
   type Field,
-  fasterConfigurations,
   fastestBaseline,
   isThroughput,
   medianOf,
@@ -22,7 +21,25 @@ const SECTIONS = [
     title: 'Write throughput and latency',
     ids: /^write\//,
     caption:
-      "Three Raft nodes, with the writers in the leader's process. Each Go store is shown in its faster configuration.",
+      "Three Raft nodes, with the writers in the leader's process. Each store is shown tuned and with its defaults.",
+  },
+  {
+    title: 'Linearizable reads',
+    ids: /^read\//,
+    caption:
+      'quorate calls `readIndex()`. Go calls `VerifyLeader`, and waits until it has applied the commit index.',
+  },
+  {
+    title: 'Slow commands',
+    ids: /^slow\//,
+    caption:
+      'The longest wait for a write when one command blocks the state machine, with default timeouts. Go always runs the state machine in its own goroutine. For quorate, see [Worker threads](../guides/worker-threads.md).',
+  },
+  {
+    title: 'Cost of `newWorkerFSM`',
+    ids: /^worker\//,
+    caption:
+      'The same state machine in a worker thread and inline, with trivial commands and LMDB.',
   },
   {
     title: 'Large heap',
@@ -103,27 +120,31 @@ function ratioCell(row: RowResult, series: Series): string {
   return formatRatio(ratioOf(row, series, baseline));
 }
 
+function showsElections({ hasLargeHeap, kind }: RowResult): boolean {
+  return hasLargeHeap === true || kind === 'slowCommand';
+}
+
 function headOf(row: RowResult): string[] {
   const titles = columnsOf(row).map(([title]) => title);
-  const elections = row.hasLargeHeap ? ['Elections'] : [];
+  const elections = showsElections(row) ? ['Elections'] : [];
   return ['Workload', 'System', 'Settings', ...titles.toSpliced(1, 0, 'Ratio'), ...elections];
 }
 
-function linesOf(row: RowResult, baselines: readonly Series[]): string[][] {
-  return [...row.ours, ...baselines].map((series, at) => [
+function linesOf(row: RowResult): string[][] {
+  return [...row.ours, ...row.baselines].map((series, at) => [
     at === 0 ? row.name : '',
     series.contender.name,
     settingsOf(series.contender),
     ...columnsOf(row)
       .map(([, field]) => valueCell(series, field))
       .toSpliced(1, 0, ratioCell(row, series)),
-    ...(row.hasLargeHeap ? [String(series.elections ?? 'no result')] : []),
+    ...(showsElections(row) ? [String(series.elections ?? 'no result')] : []),
   ]);
 }
 
 /** Formats every contender of one row as a Markdown table. */
 export function formatRow(row: RowResult): string {
-  return formatTable(headOf(row), linesOf(row, row.baselines));
+  return formatTable(headOf(row), linesOf(row));
 }
 
 /** Formats one table for each set of columns. */
@@ -132,8 +153,7 @@ function formatSectionTables(rows: readonly RowResult[]): string[] {
   for (const row of rows) {
     const head = headOf(row);
     const table = tables.get(head.join()) ?? { head, lines: [] };
-    // With a large heap, a slower configuration is still listed for its elections and memory.
-    table.lines.push(...linesOf(row, row.hasLargeHeap ? row.baselines : fasterConfigurations(row)));
+    table.lines.push(...linesOf(row));
     tables.set(head.join(), table);
   }
   return [...tables.values()].map(({ head, lines }) => formatTable(head, lines));

@@ -1,7 +1,7 @@
 // Every statement about who is faster is derived from the results, so that it cannot go stale.
 import type { Series } from '../measure/trial.ts';
-import { contenders } from '../plan/contenders.ts';
-import { formatList, formatNumber, wrap } from './markdown.ts';
+import { contenders, settingsOf } from '../plan/contenders.ts';
+import { formatList, formatNumber, formatRatio, formatTable, wrap } from './markdown.ts';
 import { comparedSeries, fastestBaseline, medianOf, type RowResult, ratioOf } from './results.ts';
 
 /** Medians within this factor of each other count as a tie. */
@@ -59,11 +59,10 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
 }
 
 function headlines(rows: readonly RowResult[]): string[] {
-  const [withBolt, withWAL] = [bolt, go].map(({ name }) =>
-    span(compare(rows, /^write\//, lmdb.name, name)),
-  );
+  const withBolt = span(compare(rows, /^write\//, lmdb.name, bolt.name));
+  const withWAL = span(compare(rows, /^write\//, node.name, go.name));
   return [
-    `quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, and ${withWAL} that of hashicorp/raft with raft-wal, depending on the workload.`,
+    `Depending on the workload, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, and with its write-ahead log (WAL), ${withWAL} that of raft-wal.`,
     ...compare(rows, /^recovery\/kill$/).map(
       (each) => `Failover after a process crash takes ${versus(each, 'ms')}.`,
     ),
@@ -80,11 +79,23 @@ function losses(comparisons: readonly Comparison[]): string[] {
     .map(({ row, ratio }) => `${row.name} (${times(1 / ratio)})`);
 }
 
-/** The paragraph under the README's chart: the results, and then one caveat. */
+/** Names the workloads in which Go wins with the same kind of store. */
+function formatLikeForLikeLosses(rows: readonly RowResult[]): string {
+  const lost = [
+    ...compare(rows, /./, lmdb.name, bolt.name),
+    ...compare(rows, /./, node.name, go.name),
+  ].filter(({ ratio }) => ratio < 1 / TIE);
+  const names = rows.filter((row) => lost.some((each) => each.row === row)).map(({ name }) => name);
+  if (names.length === 0) return 'Go is not more than 5% faster in any workload.';
+  const factor = times(1 / Math.min(...lost.map(({ ratio }) => ratio)));
+  return `Go is up to ${factor} faster in these workloads: ${formatList(names)}.`;
+}
+
+/** The paragraph under the README's chart: the results, where Go is faster, and one caveat. */
 export function formatReadmeSummary(rows: readonly RowResult[]): string {
   const caveat =
     'All three servers share one machine, so a real network or a slower disk will change the ratios.';
-  return wrap([...headlines(rows), caveat].join(' '));
+  return wrap([...headlines(rows), formatLikeForLikeLosses(rows), caveat].join(' '));
 }
 
 /** The summary at the top of the benchmark page. */
@@ -99,23 +110,26 @@ export function formatSummary(rows: readonly RowResult[]): string {
       : `**Go is faster** than quorate with ${store} in these workloads: ${formatList(lost)}.`;
   });
   const memory = compare(rows, /^service\//).map(formatMemory);
-  return [...headlines(rows), ...memory, ...verdicts].map((line) => wrap(`- ${line}`)).join('\n');
+  const crossed = span(compare(rows, /^write\//, lmdb.name, go.name));
+  const acrossStores = `quorate with LMDB has ${crossed} the write throughput of hashicorp/raft with raft-wal, which is Go's fastest store.`;
+  return [...headlines(rows), ...memory, acrossStores, ...verdicts]
+    .map((line) => wrap(`- ${line}`))
+    .join('\n');
 }
 
 /** Compares each tuned contender with the same store at its defaults. */
 export function formatTuningEffects(rows: readonly RowResult[]): string {
   const lines = rows.flatMap((row) =>
-    row.ours
-      .filter(({ contender, samples }) => contender.isReference && samples.length > 0)
-      .flatMap((plain) =>
-        comparedSeries(row)
-          .filter(({ contender }) => contender.name === plain.contender.name)
-          .map((tuned) => {
-            const settings = row.hasLargeHeap ? 'large batches and `tuneGC()`' : 'large batches';
-            const factor = times(ratioOf(row, tuned, plain).middle);
-            return wrap(`- With ${settings}: ${factor} the default speed (${row.name}).`);
-          }),
-      ),
+    comparedSeries(row).flatMap((tuned) => {
+      const { name } = tuned.contender;
+      const plain = row.ours.find(
+        ({ contender }) => contender.isReference && contender.name === name,
+      );
+      if (plain === undefined || plain.samples.length === 0) return [];
+      return [
+        [row.name, name, settingsOf(tuned.contender), formatRatio(ratioOf(row, tuned, plain))],
+      ];
+    }),
   );
-  return lines.join('\n');
+  return formatTable(['Workload', 'System', 'Settings', 'Ratio to the defaults'], lines);
 }

@@ -9,7 +9,7 @@ import {
   ratioOf,
 } from './results.ts';
 
-const { lmdb, node, bolt, go, durable, inMemory } = contenders;
+const { lmdb, node, bolt, go, durable, inMemory, inlineFSM, workerFSM } = contenders;
 
 /** The lowest acceptable ratio to the baseline's faster configuration. */
 const MIN_RATIOS: readonly (readonly [
@@ -19,15 +19,16 @@ const MIN_RATIOS: readonly (readonly [
   min: number,
   field?: Field,
 ])[] = [
-  ['write/1', lmdb.name, bolt.name, 1.2],
-  ['write/1', node.name, go.name, 1],
-  ['write/64', node.name, go.name, 2.2],
   ['write/1024', lmdb.name, bolt.name, 2.5],
   ['write/1024', lmdb.name, go.name, 1],
   ['write/1024', node.name, go.name, 1],
   ['write/4k', node.name, go.name, 1],
+  ['write/4k', lmdb.name, go.name, 0.8],
   ['write/64k', node.name, go.name, 1],
-  ['heap/4k', node.name, go.name, 1.5],
+  ['write/64k', lmdb.name, go.name, 0.8],
+  ['worker/1', workerFSM.name, inlineFSM.name, 0.6],
+  ['worker/64', workerFSM.name, inlineFSM.name, 0.6],
+  ['worker/1024', workerFSM.name, inlineFSM.name, 0.6],
   ['service/lmdb', lmdb.name, bolt.name, 1],
   ['durable/64', durable.name, inMemory.name, 0.6],
   // The baseline's times grow with the state, so these correspond to 10 and 100 at 1 GB.

@@ -1,23 +1,21 @@
 /**
  * Compares `newWorkerFSM` with the same FSM inline, on three processes with the default timeouts:
- * `npm run bench:worker-fsm -- [--rounds N]`.
+ * `npm run bench:worker-fsm`. `npm run bench -- --only worker` compares their throughput.
  */
 import process from 'node:process';
-import { parseIntegerFlags, runCheck } from '../../processes/command-line.ts';
-import { median } from '../statistics.ts';
+import { runCheck } from '../../processes/command-line.ts';
 import { type Placement, withCluster } from './cluster.ts';
 import type { Command } from './state.ts';
 
 const PLACEMENTS = ['inline', 'worker'] as const;
-const WRITERS = [1, 64, 1024];
 /** Long enough for any election that a slow command causes. */
 const RECOVERY_MS = 3000;
 
 function measureSlowCommand(placement: Placement, blockMs: number) {
   return withCluster({ placement }, async ({ leader, countElections }) => {
-    const writing = leader.call('write', { writers: 1, durationMs: blockMs + RECOVERY_MS });
+    const writing = leader.call('countFailedWrites', blockMs + RECOVERY_MS);
     await leader.call('apply', { blockMs }).catch(() => {});
-    const { failed } = await writing;
+    const failed = await writing;
     return { placement, blockMs, elections: await countElections(), 'writes fail': failed > 0 };
   });
 }
@@ -53,38 +51,7 @@ function measureSnapshots(placement: Placement, state: Command) {
   });
 }
 
-/** Returns the writes per second for each of {@link WRITERS}. */
-function measureThroughput(placement: Placement): Promise<number[]> {
-  return withCluster({ placement }, async ({ leader }) => {
-    await leader.call('write', { writers: 64, durationMs: 2000 });
-    const rates: number[] = [];
-    for (const writers of WRITERS) {
-      rates.push((await leader.call('write', { writers, durationMs: 3000 })).perSecond);
-    }
-    return rates;
-  });
-}
-
-async function compareThroughput(rounds: number) {
-  const results: Record<Placement, number[]>[] = [];
-  for (let round = 0; round < rounds; round += 1) {
-    const inline = await measureThroughput('inline');
-    results.push({ inline, worker: await measureThroughput('worker') });
-  }
-  return WRITERS.map((writers, at) => {
-    const ratios = results.map(({ inline, worker }) => (worker[at] ?? 0) / (inline[at] ?? 0));
-    return {
-      writers,
-      'inline (writes/s)': Math.round(median(results.map(({ inline }) => inline[at] ?? 0))),
-      'worker / inline': median(ratios).toFixed(2),
-      rounds: ratios.map((ratio) => ratio.toFixed(2)).join(' '),
-    };
-  });
-}
-
-const { rounds } = parseIntegerFlags({ rounds: 3 });
 await runCheck('a state machine in a worker thread', async () => {
-  console.table(await compareThroughput(rounds));
   const slowCommands = [];
   const snapshots = [];
   for (const placement of PLACEMENTS) {

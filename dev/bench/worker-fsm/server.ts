@@ -37,17 +37,12 @@ const operations = {
   lastIndex: () => raft.lastIndex(),
   waitForApplied: (index: number) => raft.waitForApplied(index),
 
-  async write({ writers, durationMs }: { writers: number; durationMs: number }) {
-    const startMs = performance.now();
-    const counts = { succeeded: 0, failed: 0 };
-    const writer = async (): Promise<void> => {
-      while (performance.now() < startMs + durationMs) {
-        counts[(await raft.apply(COMMAND).error()) === null ? 'succeeded' : 'failed'] += 1;
-      }
-    };
-    await Promise.all(Array.from({ length: writers }, writer));
-    const perSecond = (1000 * counts.succeeded) / (performance.now() - startMs);
-    return { perSecond, failed: counts.failed };
+  async countFailedWrites(durationMs: number) {
+    let failed = 0;
+    for (const endMs = performance.now() + durationMs; performance.now() < endMs; ) {
+      if ((await raft.apply(COMMAND).error()) !== null) failed += 1;
+    }
+    return failed;
   },
 
   async snapshot() {

@@ -13,6 +13,7 @@ import { newDiscardSnapshotStore } from '../../../snapshot/discard-snapshot-stor
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import { withSnapshotWorker } from '../../../snapshot/worker/index.ts';
+import { newWorkerFSM } from '../../../snapshot/worker/worker-fsm.ts';
 import { newInmemStore } from '../../../store/inmem-store.ts';
 import { readConfigJSON, readPeersJSON } from '../../../store/peers-json.ts';
 import { NetworkTransport } from '../../../transport/network/network-transport.ts';
@@ -34,10 +35,12 @@ type Store = LogStore & StableStore;
 export interface PeerNode {
   readonly options: PeerOptions;
   readonly raft: Raft;
+  /** Unused with `--fsm worker-fsm`, which supports only {@link describeState}. */
   readonly state: State;
   readonly address: string;
   /** The fault injector enabled by `--faulty-disk`. */
   readonly disk: FaultyDisk;
+  describeState(): object | Promise<object>;
   close(): Promise<void>;
 }
 
@@ -112,11 +115,11 @@ export async function startNode(options: PeerOptions): Promise<PeerNode> {
   const snapshots = await openSnapshots(options.snapshots, options.data, logger);
   const parts = { config, store, snapshots, transport };
   if (options.peersJson !== null) await recover(options, parts, options.peersJson);
+  const module = new URL('./worker-state.js', import.meta.url);
   const state =
-    options.fsm === 'worker'
-      ? await withSnapshotWorker<State>(new URL('./worker-state.js', import.meta.url))
-      : newState(options.fsm);
-  const keyValueFSM = options.fsm === 'durable' ? asDurable(state) : state;
+    options.fsm === 'worker' ? await withSnapshotWorker<State>(module) : newState(options.fsm);
+  const workerFSM = options.fsm === 'worker-fsm' ? await newWorkerFSM<State>(module) : null;
+  const keyValueFSM = workerFSM ?? (options.fsm === 'durable' ? asDurable(state) : state);
   const fsm = options.customers > 0 ? newTypedCustomers(options.customers) : keyValueFSM;
   const raft = await newRaft(config, fsm, store, store, snapshots, transport);
   serveAdmin(raft);
@@ -126,6 +129,7 @@ export async function startNode(options: PeerOptions): Promise<PeerNode> {
     state,
     address: transport.localAddr(),
     disk,
+    describeState: () => workerFSM?.call('describe') ?? state.describe(),
     close: async () => {
       await raft.shutdown();
       await closeStore(store);

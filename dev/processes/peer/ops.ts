@@ -157,7 +157,7 @@ export const ops: ReadonlyMap<string, Op> = new Map<string, Op>([
   ['reload', reload],
   ['configuration', configuration],
   ['state', describe],
-  ['fsm', ({ state }) => state.describe()],
+  ['fsm', (node) => node.describeState()],
   ['dump', ({ state }) => ({ data: state.dump() })],
   ['bench', bench],
   ['openLoop', openLoop],

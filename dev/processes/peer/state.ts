@@ -27,6 +27,17 @@ function fieldsOf(data: Uint8Array): Map<string, unknown> {
   return new Map();
 }
 
+function isSize(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
+}
+
+/** Blocks the thread like a slow database statement, without competing for the shared cores. */
+function block(ms: unknown): object | undefined {
+  if (!isSize(ms)) return undefined;
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+  return { ms };
+}
+
 /** A key-value FSM that also keeps checksums of every applied command. */
 export class State implements FSM {
   #index = 0;
@@ -102,6 +113,7 @@ export class State implements FSM {
   #run(fields: ReadonlyMap<string, unknown>): object | undefined {
     const op = fields.get('op');
     if (op === 'bulk') return this.#setBulk(fields.get('bytes'));
+    if (op === 'block') return block(fields.get('ms'));
     const key = fields.get('key');
     if (typeof key !== 'string') return undefined;
     const prev = this.get(key);
@@ -123,7 +135,7 @@ export class State implements FSM {
   }
 
   #setBulk(bytes: unknown): object | undefined {
-    if (typeof bytes !== 'number' || !Number.isSafeInteger(bytes) || bytes < 0) return undefined;
+    if (!isSize(bytes)) return undefined;
     this.#bulk = bytes;
     return { bytes };
   }
@@ -181,10 +193,10 @@ export function asDurable(state: State): DurableFSM {
 
 /** Creates the state machine selected by `--fsm`. */
 export function newState(kind: string): State {
-  if (kind === 'plain' || kind === 'durable' || kind === 'worker') return new State();
+  if (['plain', 'durable', 'worker', 'worker-fsm'].includes(kind)) return new State();
   if (kind === 'batching') return new BatchingState();
   if (kind === 'blocking') return new BlockingState();
   if (kind === 'configstore') return new ConfigState();
-  const kinds = 'plain, durable, worker, batching, blocking or configstore';
+  const kinds = 'plain, durable, worker, worker-fsm, batching, blocking or configstore';
   throw new Error(`--fsm must be ${kinds}, got "${kind}"`);
 }

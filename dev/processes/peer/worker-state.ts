@@ -10,5 +10,5 @@ class WorkerState extends State {
   }
 }
 
-/** The FSM factory for `--fsm worker`. */
+/** The FSM factory for `--fsm worker` and `--fsm worker-fsm`. */
 export default (): State => new WorkerState();

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"sync"
+	"time"
 	"unicode/utf8"
 
 	"github.com/hashicorp/raft"
@@ -98,6 +99,15 @@ func (s *state) run(data []byte) object {
 		}
 		s.bulk = bytes
 		return object{"bytes": bytes}
+	}
+	if op == "block" {
+		ms, ok := c.size("ms")
+		if !ok {
+			return bad
+		}
+		// Like a slow database statement, this waits instead of competing for the shared cores.
+		time.Sleep(time.Duration(ms) * time.Millisecond)
+		return object{"ms": ms}
 	}
 	key, ok := c.text("key")
 	if !ok {
