@@ -108,10 +108,12 @@ function everyStore(tune: (contender: NodeContender) => NodeContender): Sides<Co
 
 function writeRows(): Row[] {
   const stores = everyStore(fullyTuned);
+  // With 64 writers, BoltDB can be faster without large batches.
+  const baselines = [withTunedGC(bolt), ...stores.baselines];
   return [
     // A single writer has nothing to batch.
     load('write/1', everyStore(withTunedGC), 'write', 1),
-    load('write/64', stores, 'write', 64),
+    load('write/64', { ...stores, baselines }, 'write', 64),
     load('write/1024', stores, 'write', 1024),
     load('write/4k', stores, 'write', 256, 4 * KIB),
     load('write/64k', stores, 'write', 16, 64 * KIB),
