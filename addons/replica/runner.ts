@@ -154,10 +154,7 @@ export class ReplicaRunner {
       maxRequests: limits.lockRequests,
       apply: (command, timeout) => this.#applyToLocks(command, timeout),
     });
-    this.jobs = new Jobs(this.locks, {
-      isLocal: () => node.raft?.state() === RaftState.Leader,
-      pendingTick: () => this.#detached(() => requests.pendingJobTick()),
-    });
+    this.jobs = new Jobs(this.locks, () => node.raft?.state() === RaftState.Leader);
 
     // Membership.
     const joining = new Joining({
@@ -404,7 +401,7 @@ export class ReplicaRunner {
       this.#node.duties = this.#startLeaderDuties(raft, process);
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
-      if (raft.leader() !== '') this.#session.notify({ kind: 'resend' });
+      if (raft.leader() !== '') this.#onLeader(raft.leader());
       void raft.stopped.then((error) => this.#stop(error));
       writeTicks(raft, this.#fsm, this.clock, closing);
       if (isDisklessWorker(this))
@@ -449,6 +446,14 @@ export class ReplicaRunner {
 
   #observe({ data }: Observation): undefined {
     if (data.kind !== 'LeaderObservation' || data.leaderAddr === '') return;
+    this.#onLeader(data.leaderAddr);
+  }
+
+  #onLeader(address: ServerAddress): void {
+    // This request precedes the session's commands, so its response arrives before any job runs.
+    if (address !== this.address) {
+      void this.jobs.adoptLeaderTime(() => this.#peerRequests.pendingJobTick());
+    }
     this.#session.notify({ kind: 'resend' });
   }
 

@@ -135,8 +135,7 @@ describe('once', () => {
     const cluster = new LockCluster();
     const { a, b } = cluster;
     await cluster.run(5000);
-    const stale = a.jobs.pendingTick;
-    b.askLeader = async () => stale;
+    await b.jobs.adoptLeaderTime(async () => a.jobs.pendingTick);
     let runs = 0;
     void a.jobs.once('report', () => runs++, { retention: 2000 });
     await cluster.run();

@@ -39,49 +39,60 @@ const KEEP_PREFIX = `${RESERVED_PREFIX}keep/`;
 /** A restart loses the time since the last record, so the leader saves it up to this often. */
 const CHECKPOINT_MS = 60_000;
 
-/** The leader, which has usually been measuring the job clock for longer than a new process. */
-interface Leader {
-  /** True if this process is the leader. */
-  readonly isLocal: () => boolean;
-  /** Requests the leader's {@link Jobs.pendingTick}. */
-  readonly pendingTick: () => Promise<Tick>;
-}
-
 /** Implements `Replica.lock`, `singleton` and `once` on top of {@link LockRunner.hold}. */
 export class Jobs {
   readonly #locks: LockRunner;
   readonly #clock: Clock;
   readonly #apply: LockRunnerOptions['apply'];
-  readonly #leader: Leader;
   /** When this replica last applied a job completion record. */
   #recordedMs: number;
+  /** When the leader applied the record before `tick`, on this process's clock. */
+  #leaderRecord: { readonly tick: number; readonly recordedMs: number } | null = null;
   #isCheckpointing = false;
-  #adopting: Promise<void> | null = null;
 
-  constructor(locks: LockRunner, leader: Leader) {
+  constructor(locks: LockRunner, isLeader: () => boolean) {
     const { clock, apply } = locks.options;
     this.#locks = locks;
     this.#clock = clock;
     this.#apply = apply;
-    this.#leader = leader;
     this.#recordedMs = clock.monotonicMs();
     locks.table.jobs.time.onTick = () => {
       this.#recordedMs = clock.monotonicMs();
     };
     locks.table.onDoneJobRequested = (name) => {
-      if (name.startsWith(ONCE_PREFIX) && leader.isLocal())
+      if (name.startsWith(ONCE_PREFIX) && isLeader())
         runMicrotask(() => void this.#checkpoint(name));
     };
   }
 
   /** The time since the last record, which the job clock has not counted yet. */
   get #elapsedMs(): number {
-    return this.#clock.monotonicMs() - this.#recordedMs;
+    const leader = this.#leaderRecord;
+    const isCurrent = leader?.tick === this.#locks.table.jobs.time.nextTick;
+    const sinceMs = isCurrent ? Math.min(leader.recordedMs, this.#recordedMs) : this.#recordedMs;
+    return this.#clock.monotonicMs() - sinceMs;
   }
 
   /** The tick of the job clock that this process would record now. */
   get pendingTick(): Tick {
     return { tick: this.#locks.table.jobs.time.nextTick, elapsedMs: this.#elapsedMs };
+  }
+
+  /**
+   * Continues the leader's measurement, unless this process already does. A process cannot measure
+   * the time before it started, so its first record would discard that time. If only short-lived
+   * processes ran jobs, the job clock would hardly advance.
+   *
+   * @param askLeader requests the leader's {@link Jobs.pendingTick}
+   */
+  async adoptLeaderTime(askLeader: () => Promise<Tick>): Promise<void> {
+    if (this.#leaderRecord !== null) return;
+    try {
+      const { tick, elapsedMs } = await askLeader();
+      this.#leaderRecord = { tick, recordedMs: this.#clock.monotonicMs() - elapsedMs };
+    } catch {
+      // Harmless: jobs are remembered for longer.
+    }
   }
 
   async lock(name: unknown, options: unknown): Promise<ReleasableLock> {
@@ -155,7 +166,7 @@ export class Jobs {
     return this.#locks.table.jobs.expiresWithin(name, this.#elapsedMs);
   }
 
-  /** Runs on the leader, because a caller that started recently cannot measure the elapsed time. */
+  /** Runs on the leader, because a caller that started recently may not know the elapsed time. */
   async #checkpoint(name: string): Promise<void> {
     const isDue = this.#isRetentionExpired(name) || this.#elapsedMs >= CHECKPOINT_MS;
     if (!isDue || this.#isCheckpointing) return;
@@ -178,25 +189,11 @@ export class Jobs {
     }
   }
 
-  /**
-   * A process cannot measure the time before it started, so its first record would discard that
-   * time. If only short-lived processes ran jobs, the job clock would hardly advance.
-   */
-  async #adoptLeaderTime(): Promise<void> {
-    if (this.#leader.isLocal()) return;
-    // A failure is harmless: jobs are remembered for longer.
-    const measured = await this.#leader.pendingTick().catch(() => null);
-    if (measured?.tick !== this.pendingTick.tick) return;
-    this.#recordedMs = Math.min(this.#recordedMs, this.#clock.monotonicMs() - measured.elapsedMs);
-  }
-
   /** Records a job as done. Throws `ERR_LOCK_LOST` or `ERR_OUTCOME_UNKNOWN`. */
   async #record(
     call: HoldCall,
     record: { readonly token: number; readonly keepMs: number; readonly releases: boolean },
   ): Promise<void> {
-    this.#adopting ??= this.#adoptLeaderTime();
-    await this.#adopting;
     const timeoutMs = Math.max(call.ttlMs, DEFAULT_TIMEOUT_MS);
     const command = { kind: 'record', ...record, ...this.pendingTick } as const;
     const isHeld = await this.#applyRecord(command, timeoutMs).catch((thrown: unknown) => {

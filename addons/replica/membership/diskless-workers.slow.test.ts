@@ -180,9 +180,6 @@ it('expires `retention` for a diskless worker that started after the job was rec
   const late = all.addDisklessWorker('late');
   all.start([late]);
   await all.allReady();
-  // Only the leader knows how much time has passed, and this call makes it check.
-  await once(late);
-  await all.run(200);
   expect(await once(late)).toBe('ran');
 });
 

@@ -166,7 +166,7 @@ export class PeerRequests {
 
   /** Returns the leader's `Jobs.pendingTick`. */
   async pendingJobTick(): Promise<Tick> {
-    return parseTick(await this.#send(this.#leader(), RequestKind.JobClock, []));
+    return parseTick(await this.#send(this.#leader(), RequestKind.JobClock, [], READ_TIMEOUT_MS));
   }
 
   /** Closes all outgoing connections. */

@@ -104,7 +104,6 @@ async function runCluster({ backup }: Awaited<ReturnType<typeof runSingleReplica
   await b.replica.apply({ set: ['key', 2] });
   await b.replica.apply({ set: ['too large for the leader', 'x'.repeat(5000)] }).catch(() => {});
   await b.replica.sync();
-  await b.replica.once('on a follower', () => {});
   const c = await start('c', []);
   await b.replica.join('c');
   await network.until(() => c.replica.ready);
