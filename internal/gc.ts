@@ -15,8 +15,8 @@ const NODE_MAJORS_WITH_FLAG = [24, 25, 26];
 const BALLAST_BYTES = 64 << 20;
 /**
  * V8 caps that threshold according to the heap limit. Under a low cap, the ballast leaves no room
- * for other buffers, and costs up to 60% of the throughput. On Node.js 24, this limit corresponds to
- * `--max-old-space-size=64`, because it includes a young generation of up to 192 MiB.
+ * for other buffers, and costs up to 60% of the throughput. V8 reports only the sum of both
+ * generations' limits. On Node.js 24, 256 MiB corresponds to `--max-old-space-size=64`.
  */
 const SMALL_HEAP_LIMIT_BYTES = 256 << 20;
 

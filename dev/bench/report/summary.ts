@@ -19,7 +19,7 @@ interface Comparison {
 function compare(
   rows: readonly RowResult[],
   ids: RegExp,
-  name?: string,
+  store?: string,
   other?: string,
 ): Comparison[] {
   return rows
@@ -28,7 +28,10 @@ function compare(
       const baseline = fastestBaseline(row, other);
       if (baseline?.contender.kind !== 'go') return [];
       return comparedSeries(row)
-        .filter(({ contender }) => name === undefined || contender.name === name)
+        .filter(
+          ({ contender }) =>
+            store === undefined || ('store' in contender && contender.store === store),
+        )
         .map((ours) => ({ row, ours, baseline, ratio: ratioOf(row, ours, baseline).middle }));
     });
 }
@@ -59,10 +62,11 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
 }
 
 function headlines(rows: readonly RowResult[]): string[] {
-  const withBolt = span(compare(rows, /^write\//, lmdb.name, bolt.name));
-  const withWAL = span(compare(rows, /^write\//, node.name, go.name));
+  const withBolt = span(compare(rows, /^write\//, lmdb.store, bolt.name));
+  const withWAL = span(compare(rows, /^write\//, node.store, go.name));
   return [
-    `Depending on the workload, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, and with its write-ahead log (WAL), ${withWAL} that of raft-wal.`,
+    `With both sides tuned, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, depending on the workload.`,
+    `With a write-ahead log (WAL) on both sides, it has ${withWAL} the throughput of raft-wal.`,
     ...compare(rows, /^recovery\/kill$/).map(
       (each) => `Failover after a process crash takes ${versus(each, 'ms')}.`,
     ),
@@ -73,22 +77,29 @@ function headlines(rows: readonly RowResult[]): string[] {
 }
 
 /** Names the workloads in which Go's fastest configuration wins, with its factor. */
+/** Names a workload, and the FSM's placement if the row compares both. */
+function workloadOf({ row, ours }: Comparison): string {
+  if (row.kind !== 'slowCommand') return row.name;
+  const isInline = ours.contender.name === contenders.inlineFSM.name;
+  return `${row.name} ${isInline ? 'without' : 'with'} \`newWorkerFSM\``;
+}
+
 function losses(comparisons: readonly Comparison[]): string[] {
   return comparisons
     .filter(({ ratio }) => ratio < 1 / TIE)
-    .map(({ row, ratio }) => `${row.name} (${times(1 / ratio)})`);
+    .map((each) => `${workloadOf(each)} (${times(1 / each.ratio)})`);
 }
 
 /** Names the workloads in which Go wins with the same kind of store. */
 function formatLikeForLikeLosses(rows: readonly RowResult[]): string {
   const lost = [
-    ...compare(rows, /./, lmdb.name, bolt.name),
-    ...compare(rows, /./, node.name, go.name),
+    ...compare(rows, /./, lmdb.store, bolt.name),
+    ...compare(rows, /./, node.store, go.name),
   ].filter(({ ratio }) => ratio < 1 / TIE);
-  const names = rows.filter((row) => lost.some((each) => each.row === row)).map(({ name }) => name);
-  if (names.length === 0) return 'Go is not more than 5% faster in any workload.';
+  const names = [...new Set(lost.map(workloadOf))];
+  if (names.length === 0) return 'With the same kind of store, Go is at most 5% faster.';
   const factor = times(1 / Math.min(...lost.map(({ ratio }) => ratio)));
-  return `Go is up to ${factor} faster in these workloads: ${formatList(names)}.`;
+  return `With the same kind of store, Go is up to ${factor} faster in these workloads: ${formatList(names)}.`;
 }
 
 /** The paragraph under the README's chart: the results, where Go is faster, and one caveat. */
@@ -101,16 +112,16 @@ export function formatReadmeSummary(rows: readonly RowResult[]): string {
 /** The summary at the top of the benchmark page. */
 export function formatSummary(rows: readonly RowResult[]): string {
   const verdicts = [
-    { name: lmdb.name, store: 'LMDB' },
-    { name: node.name, store: 'the WAL' },
+    { store: lmdb.store, name: 'LMDB' },
+    { store: node.store, name: 'the WAL' },
   ].map(({ name, store }) => {
-    const lost = losses(compare(rows, /./, name));
+    const lost = losses(compare(rows, /./, store));
     return lost.length === 0
-      ? `No Go configuration is more than 5% faster than quorate with ${store}.`
-      : `**Go is faster** than quorate with ${store} in these workloads: ${formatList(lost)}.`;
+      ? `No Go configuration is more than 5% faster than quorate with ${name}.`
+      : `**Go is faster** than quorate with ${name} in these workloads: ${formatList(lost)}.`;
   });
   const memory = compare(rows, /^service\//).map(formatMemory);
-  const crossed = span(compare(rows, /^write\//, lmdb.name, go.name));
+  const crossed = span(compare(rows, /^write\//, lmdb.store, go.name));
   const acrossStores = `quorate with LMDB has ${crossed} the write throughput of hashicorp/raft with raft-wal, which is Go's fastest store.`;
   return [...headlines(rows), ...memory, acrossStores, ...verdicts]
     .map((line) => wrap(`- ${line}`))
