@@ -120,7 +120,7 @@ describe('Channel constructor', () => {
 });
 
 describe('overrideNotify', () => {
-  // Covers test 152
+  // Go: TestOverrideNotifyBool
   it('keeps only the latest value and never blocks', () => {
     const channel = new Channel<boolean>(1);
     overrideNotify(channel, true);

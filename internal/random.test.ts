@@ -14,7 +14,7 @@ describe('seededRandom', () => {
     expect(draw(seededRandom(7), 20)).toEqual(draw(seededRandom(7), 20));
   });
 
-  // Covers test 147
+  // Go: TestNewSeed
   it('produces different numbers for different seeds', () => {
     const firsts = Array.from({ length: 1000 }, (_, seed) => seededRandom(seed).next());
     expect(new Set(firsts).size).toBe(1000);

@@ -20,7 +20,6 @@ function registryWith(...observers: ReturnType<typeof newObserver>[]): Observers
   return registry;
 }
 
-// Covers S157
 it('delivers and counts only observations that pass the filter', () => {
   const channel = new Channel<Observation>(4);
   const observer = newObserver(channel, false, ({ data }) => data.kind === 'RaftState');
@@ -33,7 +32,6 @@ it('delivers and counts only observations that pass the filter', () => {
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([1, 0]);
 });
 
-// Covers S157
 it('runs the filter but counts nothing when there is no channel', () => {
   const seen: Observation[] = [];
   const observer = newObserver(null, true, (observation) => seen.push(observation) > 0);
@@ -42,7 +40,6 @@ it('runs the filter but counts nothing when there is no channel', () => {
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([0, 0]);
 });
 
-// Covers S157
 it('drops and counts observations when a non-blocking observer is full', () => {
   const channel = new Channel<Observation>(1);
   const observer = newObserver(channel, false, null);
@@ -53,7 +50,6 @@ it('drops and counts observations when a non-blocking observer is full', () => {
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([1, 2]);
 });
 
-// Covers S157
 it('blocks the node until every blocking observer has the observation', async () => {
   const channels = [new Channel<Observation>(0), new Channel<Observation>(0)] as const;
   const observers = channels.map((channel) => newObserver(channel, true, null));
@@ -83,7 +79,6 @@ it('unblocks the node when a blocking observer’s channel is closed', async () 
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([0, 2]);
 });
 
-// Covers S157
 it('registers an observer once and stops notifying it when it is removed', () => {
   const observer = newObserver(new Channel<Observation>(9), false, null);
   const registry = registryWith(observer, observer);
@@ -104,7 +99,6 @@ it('drops the observation when the filter throws', () => {
   expect(other.getNumObserved()).toBe(1);
 });
 
-// Covers S2, S157
 it('bounds the queue of a blocking observer that is never read', async () => {
   const channel = new Channel<Observation>(1);
   const observer = newObserver(channel, true, null);

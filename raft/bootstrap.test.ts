@@ -22,7 +22,6 @@ function emptyNode(): { readonly node: TestNode; readonly store: HookedStore } {
 }
 
 describe('bootstrapCluster', () => {
-  // Covers S18
   it('writes term 1, then the configuration as entry 1', async () => {
     const { node, store } = emptyNode();
     await bootstrap(node);
@@ -34,7 +33,6 @@ describe('bootstrapCluster', () => {
     expect(decodeConfiguration(entry.data ?? new Uint8Array())).toEqual(voters('a', 'b'));
   });
 
-  // Covers S13, S18
   it('lets a node start and become leader', async () => {
     const cluster = new TestCluster();
     const node = cluster.add();
@@ -45,7 +43,6 @@ describe('bootstrapCluster', () => {
     await cluster.close();
   });
 
-  // Covers S18
   it('writes the legacy form for protocol versions below 3', async () => {
     const { node, store } = emptyNode();
     const config = { ...node.config, protocolVersion: 2, localID: 'a:1' };
@@ -57,7 +54,6 @@ describe('bootstrapCluster', () => {
     expect(decodePeers(entry.data ?? new Uint8Array(), { decodePeer })).toEqual(configuration);
   });
 
-  // Covers S18
   it('rejects without writing when state already exists', async () => {
     const { node, store } = emptyNode();
     await bootstrap(node);
@@ -66,7 +62,6 @@ describe('bootstrapCluster', () => {
     expect(store.writes).toEqual(writes);
   });
 
-  // Covers S18
   it.each([
     ['no servers', new Configuration(), 'need at least one voter'],
     ['no voter', new Configuration([server('a', ServerSuffrage.Nonvoter)]), 'at least one voter'],
@@ -77,7 +72,6 @@ describe('bootstrapCluster', () => {
     expect(store.writes).toEqual([]);
   });
 
-  // Covers S18
   it('rejects an invalid config', async () => {
     const { node, store } = emptyNode();
     const config = { ...node.config, localID: '' };
@@ -87,7 +81,6 @@ describe('bootstrapCluster', () => {
     expect(store.writes).toEqual([]);
   });
 
-  // Covers S18
   it.each([
     ['CurrentTerm=1', 'failed to save current term: disk is full'],
     ['store 1-1', 'failed to append configuration entry to log: disk is full'],
@@ -99,7 +92,6 @@ describe('bootstrapCluster', () => {
     await expect(bootstrap(node)).rejects.toThrow(text);
   });
 
-  // Covers S18, S19
   it('reports a failure to check for existing state', async () => {
     const { node, store } = emptyNode();
     store.getUint64 = () => {

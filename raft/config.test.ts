@@ -22,7 +22,6 @@ function validationMessage(changes: object): unknown {
 }
 
 describe('defaultConfig', () => {
-  // Covers S6
   it('has hashicorp’s values', () => {
     expect(defaultConfig()).toEqual({
       protocolVersion: 3,
@@ -51,7 +50,6 @@ describe('defaultConfig', () => {
 });
 
 describe('validateConfig', () => {
-  // Covers S7
   it.each([
     [{ protocolVersion: 0 }, 'ProtocolVersion 0 must be >= 1 and <= 3'],
     [{ protocolVersion: 4 }, 'ProtocolVersion 4 must be >= 1 and <= 3'],

@@ -43,7 +43,7 @@ describe('encodeConfiguration', () => {
 });
 
 describe('decodeConfiguration', () => {
-  // Covers test 87
+  // Go: TestConfiguration_encodeDecodeConfiguration
   it('round-trips a configuration', () => {
     expect(decodeConfiguration(encodeConfiguration(three))).toEqual(three);
     expect(decodeConfiguration(encodeConfiguration(new Configuration())).servers).toEqual([]);
@@ -83,7 +83,7 @@ describe('decodeConfiguration', () => {
 });
 
 describe('the legacy peers encoding', () => {
-  // Covers test 86
+  // Go: TestConfiguration_encodeDecodePeers
   it('contains only voter addresses', () => {
     const two = new Configuration([
       { suffrage: ServerSuffrage.Voter, id: 'id', address: 'over here' },
@@ -95,7 +95,7 @@ describe('the legacy peers encoding', () => {
     ]);
   });
 
-  // Covers test 86
+  // Go: TestConfiguration_encodeDecodePeers
   it('round-trips voters whose ID is their address', () => {
     const voters = ['a', 'b', 'c'].map((name) => ({
       suffrage: ServerSuffrage.Voter,

@@ -43,7 +43,7 @@ function change(
 }
 
 describe('a configuration', () => {
-  // Covers test 79
+  // Go: TestConfiguration_Configuration_Clone
   it('is deep-copied by clone()', () => {
     const clone = mixed.clone();
     expect(clone).toEqual(mixed);
@@ -51,7 +51,7 @@ describe('a configuration', () => {
     expect(clone.servers[0]).not.toBe(mixed.servers[0]);
   });
 
-  // Covers test 81
+  // Go: TestConfiguration_hasVote
   it('counts only voters as having a vote', () => {
     expect(['v', 'n', 's', 'unknown'].map((id) => hasVote(mixed, id))).toEqual([
       true,
@@ -76,7 +76,6 @@ describe('a configuration', () => {
 });
 
 describe('suffrage and change command names', () => {
-  // Covers S126
   it('match Go, including the fallback for unknown values', () => {
     const suffrages: number[] = [0, 1, 2, 3];
     const named = suffrages.map((n) => serverSuffrageToString(n as ServerSuffrage));
@@ -103,7 +102,7 @@ describe('suffrage and change command names', () => {
 });
 
 describe('checkConfiguration', () => {
-  // Covers S128, test 82
+  // Go: TestConfiguration_checkConfiguration
   it.each([
     ['an empty server list', [], /^need at least one voter in configuration: {\[\]}$/],
     ['nonvoters only', [server('n', Nonvoter)], /^need at least one voter/],
@@ -126,7 +125,7 @@ describe('checkConfiguration', () => {
     expect(check).toThrow(expect.objectContaining({ code: 'ERR_INVALID_CONFIGURATION' }));
   });
 
-  // Covers test 82
+  // Go: TestConfiguration_checkConfiguration
   it('accepts one voter and one nonvoter', () => {
     expect(() =>
       checkConfiguration(configuration(server('a'), server('n', Nonvoter))),
@@ -138,7 +137,7 @@ describe('nextConfiguration', () => {
   const id1 = (suffrage: ServerSuffrage, address = 'addr1x') => server('id1', suffrage, address);
   const other = server('id2', Voter, 'addr2');
 
-  // Covers S125, test 83
+  // Go: TestConfiguration_nextConfiguration_table
   it.each<[string, Command, Server[], Server[]]>([
     ['AddVoter: missing', Command.AddVoter, [], [id1(Voter, 'addr1')]],
     ['AddVoter: voter', Command.AddVoter, [voter1], [id1(Voter, 'addr1')]],
@@ -193,7 +192,7 @@ describe('nextConfiguration', () => {
     expect(current.servers).toEqual(before);
   });
 
-  // Covers S127, test 84
+  // Go: TestConfiguration_nextConfiguration_prevIndex
   it('rejects a stale prevIndex', () => {
     const add = (prevIndex: number) => () =>
       nextConfiguration(
@@ -207,7 +206,7 @@ describe('nextConfiguration', () => {
     expect(add(0)().servers).toHaveLength(2);
   });
 
-  // Covers S128, test 85
+  // Go: TestConfiguration_nextConfiguration_checkConfiguration
   it('rejects a change that would produce an invalid configuration', () => {
     const next =
       (command: Command, ...servers: Server[]) =>

@@ -4,7 +4,7 @@ import * as errors from './errors.ts';
 
 const { asError, isKeyNotFound } = errors;
 
-/** hashicorp's error messages (S165). */
+/** hashicorp's error messages. */
 const texts: Record<string, string> = {
   ErrLeader: 'node is the leader',
   ErrNotLeader: 'node is not the leader',
@@ -30,7 +30,6 @@ const sentinels = Object.entries(errors).filter(
 );
 
 describe('sentinel errors', () => {
-  // Covers S165
   it('match Go’s names and messages', () => {
     const messages = Object.fromEntries(sentinels.map(([name, { message }]) => [name, message]));
     expect(messages).toEqual(texts);
@@ -68,7 +67,6 @@ describe('a sentinel error that the application has modified', () => {
 });
 
 describe('isKeyNotFound', () => {
-  // Covers S116
   it('matches by identity or by message, as Go does', () => {
     expect(isKeyNotFound(errors.ErrKeyNotFound)).toBe(true);
     expect(isKeyNotFound(new Error('not found'))).toBe(true);

@@ -5,7 +5,7 @@ import { EntryFuture, KnownConfiguration, SettableFuture } from './future.ts';
 const failure = new Error('failed');
 
 describe('a future', () => {
-  // Covers S164, test 141
+  // Go: TestDeferFutureSuccess
   it('resolves with its value and a null error on success', async () => {
     const future = new SettableFuture<string>();
     expect(future.isSettled).toBe(false);
@@ -16,7 +16,7 @@ describe('a future', () => {
     expect(await future).toBe('done');
   });
 
-  // Covers S164, test 142
+  // Go: TestDeferFutureError
   it('returns the same error on every call after a failure', async () => {
     const future = new SettableFuture<string>();
     future.fail(failure);
@@ -25,7 +25,7 @@ describe('a future', () => {
     await expect(future).rejects.toBe(failure);
   });
 
-  // Covers test 143
+  // Go: TestDeferFutureConcurrent
   it('wakes all waiters when it settles', async () => {
     const future = new SettableFuture<number>();
     const waiting = [future.error(), future.error(), future.then((n) => n + 1)];
@@ -46,7 +46,6 @@ describe('a future', () => {
     expect(woken).toEqual(waiting.map((_, i) => i));
   });
 
-  // Covers S164
   it('settles once and ignores later results', async () => {
     const good = new SettableFuture<string>();
     good.succeed('first');
@@ -69,7 +68,6 @@ describe('a future', () => {
     expect(refused.index()).toBe(0);
   });
 
-  // Covers S164
   it('causes no unhandled rejection when its failure is ignored', async () => {
     const unhandled: unknown[] = [];
     const listen = (reason: unknown) => unhandled.push(reason);

@@ -30,7 +30,7 @@ function applyMany({ raft }: TestNode, count: number): ApplyFuture[] {
 }
 
 describe('starting and stopping', () => {
-  // Covers S161, test 1
+  // Go: TestRaft_StartStop
   it('leaves no timers running after shutdown', async () => {
     const { nodes, time } = await cluster(1);
     await nodes.close();
@@ -40,7 +40,7 @@ describe('starting and stopping', () => {
     expect(time.scheduler.eventsRun).toBe(eventsRun);
   });
 
-  // Covers S163, test 2
+  // Go: TestRaft_AfterShutdown
   it('rejects every operation after shutdown', async () => {
     const { nodes, time, raft } = await cluster(1);
     await nodes.close();
@@ -66,7 +66,7 @@ describe('starting and stopping', () => {
     expect(raft.fatal).toBeNull();
   });
 
-  // Covers S20, test 3
+  // Go: TestRaft_LiveBootstrap
   it('bootstraps three running nodes, and rejects a second bootstrap', async () => {
     const nodes = new TestCluster();
     for (let i = 0; i < 3; i += 1) await nodes.add().start();
@@ -86,7 +86,7 @@ describe('starting and stopping', () => {
     await nodes.close();
   });
 
-  // Covers S20, test 4
+  // Go: TestRaft_LiveBootstrap_From_NonVoter
   it('rejects a bootstrap on a nonvoter', async () => {
     const nodes = new TestCluster();
     const node = nodes.add();
@@ -101,7 +101,7 @@ describe('starting and stopping', () => {
     await nodes.close();
   });
 
-  // Covers test 7
+  // Go: TestRaft_HasExistingState
   it('reports existing state on a node once it has been added', async () => {
     const { nodes, time, raft } = await cluster(1);
     const added = nodes.add();
@@ -146,7 +146,7 @@ describe('starting and stopping', () => {
 });
 
 describe('applying', () => {
-  // Covers test 9
+  // Go: TestRaft_SingleNode
   it('elects a single node, notifies leaderCh and returns the FSM response', async () => {
     const { nodes, time, raft } = await cluster(1);
     expect(await raft.leaderCh().receive()).toEqual({ done: false, value: true });
@@ -157,7 +157,7 @@ describe('applying', () => {
     await nodes.close();
   });
 
-  // Covers test 10, test 11
+  // Go: TestRaft_TripleNode, TestRaft_LeaderID_Propagated
   it('reports the same leader ID and address on all three nodes', async () => {
     const { nodes, leader } = await cluster(3);
     applyMany(leader, 5);
@@ -169,7 +169,7 @@ describe('applying', () => {
     await nodes.close();
   });
 
-  // Covers S29, test 29
+  // Go: TestRaft_ApplyNonLeader
   it('rejects commands on a follower', async () => {
     const { nodes, time, others } = await cluster(3);
     for (const { raft } of others) {
@@ -183,7 +183,7 @@ describe('applying', () => {
     await nodes.close();
   });
 
-  // Covers S61, test 30, test 33
+  // Go: TestRaft_ApplyConcurrent, TestRaft_Barrier
   it('applies 100 concurrent commands before a later barrier', async () => {
     const { nodes, time, leader, raft } = await cluster(3);
     const futures = applyMany(leader, 100);
@@ -207,7 +207,7 @@ describe('applying', () => {
     await nodes.close();
   });
 
-  // Covers S55, test 31
+  // Go: TestRaft_ApplyConcurrent_Timeout
   it('rejects a command that times out in the queue', async () => {
     const store = new ExtendedHookedStore();
     const config = { maxCommandSize: 2 ** 27 };
@@ -261,7 +261,7 @@ describe('applying', () => {
 });
 
 describe('losing the leader or a follower', () => {
-  // Covers test 16
+  // Go: TestRaft_LeaderFail
   it('elects a new leader and discards the old leader’s uncommitted entry', async () => {
     const { nodes, time, leader, others } = await cluster(3);
     await time.result(leader.raft.apply(utf8('test')));
@@ -280,7 +280,6 @@ describe('losing the leader or a follower', () => {
     await nodes.close();
   });
 
-  // Covers S51
   it('steps down and notifies leaderCh after losing quorum', async () => {
     const { nodes, time, leader, raft, others } = await cluster(2);
     await raft.leaderCh().receive();
@@ -303,7 +302,7 @@ describe('losing the leader or a follower', () => {
     await nodes.close();
   });
 
-  // Covers test 32
+  // Go: TestRaft_BehindFollower
   it('catches up a partitioned or restarted follower without an election', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3);
     const [partitioned, restarted] = others;
@@ -323,7 +322,6 @@ describe('losing the leader or a follower', () => {
 });
 
 describe('stats() and toString()', () => {
-  // Covers S24, S159
   it('reports all of Go’s keys plus cluster_id, as strings', async () => {
     const { nodes, time, leader, raft } = await cluster(3);
     await time.result(Promise.all(applyMany(leader, 3)));
@@ -358,7 +356,6 @@ describe('stats() and toString()', () => {
     await nodes.close();
   });
 
-  // Covers S159
   it('reports last_contact as a duration, "never", or 0 on the leader', async () => {
     const { nodes, time, raft, others } = await cluster(2);
     const [other] = others;
@@ -382,7 +379,6 @@ describe('stats() and toString()', () => {
     await nodes.close();
   });
 
-  // Covers S159
   it('excludes nonvoters from num_peers', async () => {
     const { nodes, time, raft } = await cluster(1);
     const added = nodes.add();
@@ -402,7 +398,6 @@ describe('stats() and toString()', () => {
     await nodes.close();
   });
 
-  // Covers S160
   it('formats a node as its address and state', async () => {
     const { nodes, leader, raft } = await cluster(1);
     expect(`${raft}`).toBe(`Node at ${leader.address} [Leader]`);

@@ -24,14 +24,14 @@ describe('InmemSnapshotStore', () => {
     it(name, run);
   }
 
-  // Covers S178, test 108, test 109
+  // Go: TestInmemSnapshotStoreImpl, TestInmemSnapshotSinkImpl
   it('implements SnapshotStore and SnapshotSink', () => {
     const store: SnapshotStore = newInmemSnapshotStore();
     const sink: SnapshotSink = createSink(newInmemSnapshotStore());
     expect([store.list(), typeof sink.id()]).toEqual([[], 'string']);
   });
 
-  // Covers S178, test 110
+  // Go: TestInmemSS_CreateSnapshot
   it('lists a snapshot only after it is closed, unlike Go', async () => {
     const store = newInmemSnapshotStore({ wallTime: () => new Timestamp(7, 0) });
     const sink = createSink(store);
@@ -43,7 +43,7 @@ describe('InmemSnapshotStore', () => {
     expect(store.list()).toMatchObject([{ ...expected, configuration }]);
   });
 
-  // Covers S178, test 111
+  // Go: TestInmemSS_OpenSnapshotTwice
   it('returns the full data each time a snapshot is opened', async () => {
     const store = newInmemSnapshotStore();
     const sink = createSink(store);
@@ -66,7 +66,6 @@ describe('InmemSnapshotStore', () => {
     expect(store.list().map(({ index }) => index)).toEqual([20]);
   });
 
-  // Covers S178
   it('includes the ID in the error for an unknown snapshot', () => {
     expect(() => newInmemSnapshotStore().open('x')).toThrow(
       '[ERR] snapshot: failed to open snapshot id: x',
@@ -82,7 +81,7 @@ describe('DiscardSnapshotStore', () => {
     it(name, run);
   }
 
-  // Covers S179, test 112, test 113
+  // Go: TestDiscardSnapshotStoreImpl, TestDiscardSnapshotSinkImpl
   it('accepts writes but stores nothing', async () => {
     const store = newDiscardSnapshotStore();
     const port: SnapshotStore = store;

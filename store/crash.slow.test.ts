@@ -156,7 +156,6 @@ async function verify(acknowledged: number, openStore: OpenStore): Promise<void>
 }
 
 describe.each(openers)('%o with SIGKILL', (openStore) => {
-  // Covers S167
   it('keeps every acknowledged batch and no partial batch after each kill', async () => {
     const random = seededRandom(SEED);
     for (let incarnation = 0; incarnation < 6; incarnation += 1) {

@@ -25,7 +25,7 @@ function command(index: number, term: number, size: number): Log {
 }
 
 describe('InmemStore', () => {
-  // Covers S169, test 40
+  // Go: TestRaft_LogStoreIsMonotonic
   it('returns copies and is not monotonic', () => {
     const store = newInmemStore();
     expect(store).toBeInstanceOf(InmemStore);
@@ -36,7 +36,6 @@ describe('InmemStore', () => {
     expect(isMonotonicStore(store)).toBe(false);
   });
 
-  // Covers S169
   it('stores numbers and bytes separately, and throws "not found" only from get', () => {
     const store = newInmemStore();
     store.setUint64(utf8('n'), 5);
@@ -46,7 +45,6 @@ describe('InmemStore', () => {
     expect(() => store.get(utf8('other'))).toThrow('not found');
   });
 
-  // Covers S169
   it('treats deletion from an empty log as a no-op', () => {
     const store = newInmemStore();
     store.deleteRange(0, 0);

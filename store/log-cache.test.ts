@@ -63,7 +63,7 @@ function gated(store: LogStore): { store: LogStore; gates: Deferred<void>[] } {
 }
 
 describe('LogCache', () => {
-  // Covers S168, test 95
+  // Go: TestLogCache
   it('reads through, writes through and evicts deleted entries', async () => {
     const store = newInmemStore();
     const cache = newLogCache(16, store);
@@ -85,7 +85,7 @@ describe('LogCache', () => {
     expect(() => cache.getLog(34)).toThrow(ErrLogNotFound);
   });
 
-  // Covers S168, test 96, #460
+  // Go: TestLogCacheWithBackendStoreError, hashicorp/raft#460
   it('does not cache entries that the backing store failed to write', async () => {
     const store = newInmemStore();
     const failing: LogStore = {
@@ -103,7 +103,6 @@ describe('LogCache', () => {
     expect(() => cache.getLog(5)).toThrow(ErrLogNotFound);
   });
 
-  // Covers S168
   it('propagates the code and cause of a rejected write', async () => {
     const full = new RaftError('ERR_STORE_FULL', 'no space');
     const failing = { ...plain(newInmemStore()), storeLogs: () => Promise.reject(full) };
@@ -115,7 +114,6 @@ describe('LogCache', () => {
     expect(() => cache.getLog(1)).toThrow(ErrLogNotFound);
   });
 
-  // Covers S168
   it('requires a positive integer capacity', () => {
     for (const capacity of [0, -1, 1.5, Number.NaN]) {
       expect(() => newLogCache(capacity, newInmemStore())).toThrow('capacity must be positive');
@@ -123,7 +121,7 @@ describe('LogCache', () => {
     expect(newLogCache(1, newInmemStore())).toBeInstanceOf(LogCache);
   });
 
-  // Covers S168, test 40
+  // Go: TestRaft_LogStoreIsMonotonic
   it('is monotonic only if the backing store is', () => {
     const inmem = newInmemStore();
     expect(isMonotonicStore(newLogCache(1, inmem))).toBe(false);
@@ -149,7 +147,6 @@ describe('LogCache', () => {
     expect(() => cache.getLogRange?.(4, 8, 1000)).toThrow(ErrLogNotFound);
   });
 
-  // Covers S168
   it('caches writes by reference at index mod capacity, and never caches misses', async () => {
     const store = newInmemStore();
     const cache = newLogCache(4, store);

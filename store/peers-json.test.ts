@@ -20,7 +20,7 @@ async function writePeersFile(content: string | Uint8Array): Promise<string> {
 }
 
 describe('readPeersJSON', () => {
-  // Covers S196, test 115
+  // Go: TestPeersJSON_ReadPeersJSON
   it('returns one voter per address, using the address as its ID', async () => {
     const path = await writePeersFile('["10.0.0.7:7001", "10.0.0.8:7001", "10.0.0.9:7001"]\n');
     const { servers } = await readPeersJSON(path);
@@ -33,21 +33,19 @@ describe('readPeersJSON', () => {
     );
   });
 
-  // Covers S196, test 114
+  // Go: TestPeersJSON_BadConfiguration
   it('treats null as an empty server list and rejects it', async () => {
     const path = await writePeersFile('null');
     await expect(readPeersJSON(path)).rejects.toThrow('at least one voter');
     await expect(readConfigJSON(path)).rejects.toThrow('at least one voter');
   });
 
-  // Covers S196
   it('ignores text after the first JSON value', async () => {
     const path = await writePeersFile(' ["a]\\"", "b"] and this was written by hand: [');
     const { servers } = await readPeersJSON(path);
     expect(servers.map(({ id }) => id)).toEqual(['a]"', 'b']);
   });
 
-  // Covers S196
   it('replaces invalid UTF-8 with U+FFFD', async () => {
     const path = await writePeersFile(Uint8Array.of(0x5b, 0x22, 0x61, 0xff, 0x22, 0x5d));
     const { servers } = await readPeersJSON(path);
@@ -87,7 +85,7 @@ describe('readPeersJSON', () => {
 });
 
 describe('readConfigJSON', () => {
-  // Covers S196, test 116
+  // Go: TestPeersJSON_ReadConfigJSON
   it('parses id, address and the optional non_voter flag', async () => {
     const path = await writePeersFile(`[
       { "id": "a", "address": "a:1", "non_voter": false },
@@ -102,7 +100,6 @@ describe('readConfigJSON', () => {
     ]);
   });
 
-  // Covers S196
   it('matches keys case-insensitively, and ignores unknown keys and null values', async () => {
     const path = await writePeersFile('[{"ID":"a","Address":"a:1","NON_VOTER":null,"zone":"x"}]');
     const { servers } = await readConfigJSON(path);

@@ -37,7 +37,7 @@ function newPair(timeout = GENEROUS_MS, consumerCapacity = 16): [InmemTransport,
 }
 
 describe('InmemTransport', () => {
-  // Covers test 117
+  // Go: TestTransport_StartStop
   it('starts and stops', async () => {
     const [address, transport] = newInmemTransport();
     expect(transport.localAddr()).toBe(address);
@@ -45,7 +45,7 @@ describe('InmemTransport', () => {
     await transport.close();
   });
 
-  // Covers S198, test 150
+  // Go: TestGenerateUUID
   it('uses the given address, or generates a random one', () => {
     expect(newInmemTransport('a')[0]).toBe('a');
     expect(newInmemTransport()[0]).not.toBe(newInmemTransport()[0]);
@@ -53,7 +53,7 @@ describe('InmemTransport', () => {
     expect(newInmemAddr(seededRandom(1))).toBe(newInmemAddr(seededRandom(1)));
   });
 
-  // Covers test 123
+  // Go: TestInmemTransportImpl
   it('implements LoopbackTransport, WithClose and WithPreVote', () => {
     const [, transport] = newInmemTransport();
     const loopback: LoopbackTransport & Transport = transport;
@@ -61,7 +61,7 @@ describe('InmemTransport', () => {
     expect(supportsPreVote(loopback)).toBe(true);
   });
 
-  // Covers S192, test 124
+  // Go: TestInmemTransportWriteTimeout
   it('times out and dequeues a request that is never consumed', async () => {
     const [caller, server] = newPair(20, 0);
     const serving = server.consumer().receive();
@@ -74,7 +74,6 @@ describe('InmemTransport', () => {
     expect(server.consumer().tryReceive()).toBeUndefined();
   });
 
-  // Covers S192
   it('rejects with "command timed out" when the peer does not respond', async () => {
     const [caller, server] = newPair(20);
     await expect(caller.appendEntries('id', server.localAddr(), request)).rejects.toThrow(
@@ -82,7 +81,6 @@ describe('InmemTransport', () => {
     );
   });
 
-  // Covers S192
   it('times the send and the response separately, allowing 10x for slow RPCs', async () => {
     const time = new VirtualTime();
     const { clock } = time;
@@ -110,7 +108,6 @@ describe('InmemTransport', () => {
     }
   });
 
-  // Covers S194
   it('delivers heartbeats to the consumer even if a heartbeat handler is set', async () => {
     const [caller, server] = newPair();
     server.setHeartbeatHandler(() => expect.fail('the heartbeat handler must not be called'));
@@ -120,7 +117,6 @@ describe('InmemTransport', () => {
     expect(await call).toEqual(response);
   });
 
-  // Covers S192
   it('rejects with "command enqueue timeout" when a pipeline cannot send', async () => {
     const [caller, server] = newPair(20, 0);
     const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
@@ -128,7 +124,6 @@ describe('InmemTransport', () => {
     await pipeline.close();
   });
 
-  // Covers S192
   it('rejects RPCs to an unknown peer', async () => {
     const [, transport] = newInmemTransport();
     const text = 'failed to connect to peer: nobody';
@@ -136,7 +131,6 @@ describe('InmemTransport', () => {
     await expect(transport.appendEntriesPipeline('id', 'nobody')).rejects.toThrow(text);
   });
 
-  // Covers S194
   it('keeps routes one-way, and closes only the pipelines to a disconnected peer', async () => {
     const [caller, server] = newPair();
     const [other, third] = newInmemTransport();
@@ -171,7 +165,6 @@ describe('InmemTransport', () => {
     await pipeline.close();
   });
 
-  // Covers S195
   it('passes an error without a response to the pipeline future', async () => {
     const [caller, server] = newPair();
     const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
@@ -181,7 +174,6 @@ describe('InmemTransport', () => {
     await pipeline.close();
   });
 
-  // Covers S193
   it('copies entries so that nodes share no memory', async () => {
     const [caller, server] = newPair();
     const data = new Uint8Array([1, 2]);

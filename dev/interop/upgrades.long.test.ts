@@ -79,7 +79,7 @@ const PRE_VOTE = [true, false] as const;
 
 describe('a Go cluster without pre-vote', () => {
   describe.each(PRE_VOTE)('with pre-vote %s on the new nodes', (preVote) => {
-    // Covers test 164
+    // Go: raft-compat/TestRaft_PreVote_BootStrap_PreVote
     it.each(PRE_VOTE_LEAVE_MODES)('upgrades to quorate using %s', async (leaveMode) => {
       const cluster = await startAll('go', { preVoteDisabled: true });
       await replaceAll(cluster, { kind: 'ts', config: { preVoteDisabled: !preVote } }, leaveMode);
@@ -89,7 +89,7 @@ describe('a Go cluster without pre-vote', () => {
 
 describe('a quorate cluster', () => {
   describe.each(PRE_VOTE)('with pre-vote %s', (preVote) => {
-    // Covers test 165
+    // Go: raft-compat/TestRaft_PreVote_Rollback
     it.each(PRE_VOTE_LEAVE_MODES)(
       'rolls back to Go without pre-vote using %s',
       async (leaveMode) => {
@@ -101,7 +101,7 @@ describe('a quorate cluster', () => {
 });
 
 describe.each(DIRECTIONS)('from %s to %s', (from, to) => {
-  // Covers test 166
+  // Go: raft-compat/TestRaft_RollingUpgrade
   it('keeps its leader while followers are replaced with new servers', async () => {
     const cluster = await startAll(from, {});
     const leader = await cluster.leader();
@@ -121,7 +121,7 @@ describe.each(DIRECTIONS)('from %s to %s', (from, to) => {
     expect(Number(count)).toBeGreaterThanOrEqual(4);
   });
 
-  // Covers test 167
+  // Go: raft-compat/TestRaft_ReplaceUpgrade
   it.each(['remove-then-stop', 'stop-only', 'transfer-then-stop'] as const)(
     'replaces nodes in place using %s',
     async (leaveMode) => {

@@ -196,7 +196,7 @@ describe('Decoder', () => {
     }
   });
 
-  // Covers test 144
+  // Go: TestMsgpackEncodeTimeDefaultFormat
   it('encodes binary-format timestamps as Go does', () => {
     const time = Timestamp.from(new Date('2006-01-02T15:04:05Z'));
     expect(encoded((to) => to.time(time))).toBe('af010000000ebb4b37e500000000ffff');

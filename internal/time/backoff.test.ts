@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { backoffMs, cappedBackoffMs } from './backoff.ts';
 
 describe('backoffMs', () => {
-  // Covers test 151, S198
+  // Go: TestBackoff
   it.each([
     [10, 1, 10, 10],
     [20, 2, 10, 20],
@@ -19,7 +19,6 @@ describe('backoffMs', () => {
 });
 
 describe('cappedBackoffMs', () => {
-  // Covers S198
   it.each([
     [10, 1, 10, 500, 10],
     [10, 3, 10, 500, 20],

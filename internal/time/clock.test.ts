@@ -2,7 +2,6 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clampDelayMs, MAX_TIMER_DELAY_MS, systemClock } from './clock.ts';
 
 describe('clampDelayMs', () => {
-  // Covers S25
   it.each([
     [-5, 1],
     [0, 1],
@@ -44,7 +43,6 @@ describe('systemClock', () => {
     expect(fired).toEqual(['once']);
   });
 
-  // Covers S25
   it('does not fire immediately if the delay overflows 32 bits', async () => {
     let fired = false;
     const timer = systemClock.setTimer(2 ** 40, () => {

@@ -68,7 +68,6 @@ describe('DeadlineTimer', () => {
 
 // Covers invariant 13: allow for process pauses
 describe('DeadlineTimer after a process stall', () => {
-  // Covers S54
   it('lets a pending message postpone an overdue timer', async () => {
     const { time, timer, fired } = setUp();
     timer.set(50);

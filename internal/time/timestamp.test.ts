@@ -5,7 +5,6 @@ import { describe, expect, it } from 'vitest';
 import { frozenTimestamp, sharedTimestamp, Timestamp, ZERO_TIME } from './timestamp.ts';
 
 describe('Timestamp', () => {
-  // Covers S200
   it('extends Date with nanoseconds and a zone offset', () => {
     const moment = new Timestamp(1_700_000_000, 123_456_789, 3600);
     expect(moment).toBeInstanceOf(Date);

@@ -43,7 +43,6 @@ describe('bootstrapping a running node', () => {
     expect(node.configurations).toMatchObject({ latest: three, latestIndex: 1, committedIndex: 0 });
   });
 
-  // Covers S13
   it('allows the node to start an election', () => {
     const node = fresh();
     campaign(node);
@@ -75,7 +74,6 @@ describe('bootstrapping a running node', () => {
 
   const nonvoter = new Configuration([server('a', ServerSuffrage.Nonvoter), server('b')]);
   const twice = new Configuration([server('a'), server('b'), server('b')]);
-  // Covers S20
   it.each<[string, NodeState, Configuration, unknown]>([
     ['the node is already bootstrapped', newNode(), three, ErrCantBootstrap],
     ['the node has a later term', fresh({ currentTerm: 2 }), three, ErrCantBootstrap],
@@ -102,7 +100,6 @@ describe('bootstrapping a running node', () => {
     expect(node.currentTerm).toBe(before);
   });
 
-  // Covers S43, S48
   it('always fails on candidates and leaders', () => {
     const node = newNode();
     campaign(node);

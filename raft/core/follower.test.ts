@@ -15,7 +15,6 @@ import { RaftState } from '../state.ts';
 import { commitConfiguration, trackConfiguration } from './membership/configuration-entries.ts';
 
 describe('a follower whose heartbeat timer fires', () => {
-  // Covers S26
   it('restarts the timer after recent leader contact', () => {
     const node = newNode();
     node.leaderAddress = 'b:1';
@@ -26,7 +25,6 @@ describe('a follower whose heartbeat timer fires', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, leaderAddress: 'b:1' });
   });
 
-  // Covers S30
   it('clears the known leader and then starts an election', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ logger: log });
@@ -51,14 +49,12 @@ describe('a follower whose heartbeat timer fires', () => {
     expect(timersOf(campaign(node, 2000))).toContain('election=5500');
   });
 
-  // Covers S26
   it('starts an election if it never had a leader', () => {
     const node = newNode();
     campaign(node, 0);
     expect(node.role).toBe(RaftState.Candidate);
   });
 
-  // Covers S26
   it('starts an election one to two timeouts after the last contact', () => {
     for (const drawn of [0, 0.75, 1 - Number.EPSILON]) {
       for (const lookedAtMs of [5000, 5001, 5500, 5999]) {
@@ -85,7 +81,7 @@ describe('a follower’s eligibility to campaign', () => {
   const others = [server('b'), server('c')];
   const nonvoter = new Configuration([...others, server('a', ServerSuffrage.Nonvoter)]);
 
-  // Covers S30, test 19
+  // Go: TestRaft_runFollower_State_Transition
   it.each([
     ['has no configuration', new Configuration(), 1, 'no known peers, aborting election'],
     [
@@ -124,7 +120,6 @@ describe('a follower’s eligibility to campaign', () => {
     expect(candidacyOf(node).tally.granted).toBe(0);
   });
 
-  // Covers S135
   it('remains a follower once its removal is committed', () => {
     const node = newNode({ log: [1, 1], commitIndex: 2 });
     trackConfiguration(node, configurationEntry(2, 1, voters('b', 'c')));
@@ -133,7 +128,7 @@ describe('a follower’s eligibility to campaign', () => {
     expect(node.role).toBe(RaftState.Follower);
   });
 
-  // Covers S13, S30, test 19
+  // Go: TestRaft_runFollower_State_Transition
   it('campaigns as a voter in an uncommitted configuration', () => {
     const node = newNode({ servers: voters('a', 'b') });
     node.configurations.committedIndex = 0;

@@ -27,7 +27,6 @@ import { endLeadership } from './leader.ts';
 import { becomeFollower } from './role.ts';
 
 describe('a new leader', () => {
-  // Covers S44, S46, S47
   it('notifies observers, replicates, and appends a no-op', () => {
     const servers = [server('a'), server('b'), server('n', ServerSuffrage.Nonvoter)];
     const node = newNode({ servers: new Configuration(servers), log: [1, 1] });
@@ -50,7 +49,6 @@ describe('a new leader', () => {
     expect(peerTimersOf(out, b)).toEqual(['commit=50']);
   });
 
-  // Covers S45
   it('commits nothing before an entry of its own term', () => {
     const node = newNode({ log: [1, 1, 1] });
     const { leadership } = elect(node);
@@ -59,7 +57,6 @@ describe('a new leader', () => {
     expect(leadership.commitment.match('b', 3)).toBe(false);
   });
 
-  // Covers S45
   it('appends after the snapshot index when its log is empty', () => {
     const node = newNode({ log: [], snapshot: { index: 7, term: 1 } });
     const { out } = elect(node);
@@ -68,7 +65,6 @@ describe('a new leader', () => {
     expect(first).toMatchObject({ prevIndex: 7, prevTerm: 1, first: 8, last: 8 });
   });
 
-  // Covers S47
   it('gives the voters a full lease timeout to reply', () => {
     const { node } = newLeader();
     expect(peerOf(node, 'b').lastContactMs).toBe(0);
@@ -76,7 +72,6 @@ describe('a new leader', () => {
 });
 
 describe('a leader that steps down', () => {
-  // Covers S49
   it('fails all waiting requests in order, and then notifies observers', () => {
     const { node, leadership } = newLeader({ commitIndex: 1 });
     step(node, { kind: 'propose', proposals: [command] });
@@ -132,7 +127,6 @@ describe('a leader that steps down', () => {
 });
 
 describe('a re-elected leader', () => {
-  // Covers S50
   it('ignores inputs from its previous term as leader', () => {
     const node = newNode({ servers: voters('a', 'b') });
     const { leadership: first } = elect(node);

@@ -21,7 +21,7 @@ import {
 import { TermIndex } from './term-index.ts';
 
 describe('NodeState constructor', () => {
-  // Covers test 80
+  // Go: TestConfiguration_configurations_Clone
   it('copies the initial configurations', () => {
     const configurations = noConfigurations();
     const terms = new TermIndex();
@@ -65,7 +65,6 @@ describe('NodeState constructor', () => {
 });
 
 describe('lastEntryOf', () => {
-  // Covers S121
   it.each([
     ['the last log entry', [1, 1, 2], 1, { index: 0, term: 0 }, { index: 3, term: 2 }],
     [

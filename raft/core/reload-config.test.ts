@@ -29,7 +29,7 @@ const shorter = { heartbeatTimeoutMs: 100 };
 const longer = { heartbeatTimeoutMs: 1500 };
 
 describe('reloading a shorter heartbeat timeout', () => {
-  // Covers S9, test 20
+  // Go: TestRaft_runFollower_ReloadTimeoutConfigs
   it('makes a follower check for a leader timeout immediately', () => {
     const node = newNode();
     step(node, { kind: 'start' });
@@ -42,7 +42,6 @@ describe('reloading a shorter heartbeat timeout', () => {
     expect(node.role).toBe(RaftState.Candidate);
   });
 
-  // Covers S9
   it('makes a leader send heartbeats immediately, then at the new interval', () => {
     const { node, leadership } = newLeader();
     for (const { id } of node.configurations.latest.servers) {
@@ -56,7 +55,6 @@ describe('reloading a shorter heartbeat timeout', () => {
     expect(leadership.peers.size).toBe(2);
   });
 
-  // Covers S9
   it('restarts a candidate’s timer only if the election timeout also changed', () => {
     const node = newNode();
     campaign(node);
@@ -65,7 +63,6 @@ describe('reloading a shorter heartbeat timeout', () => {
     expect(timersOf(out)).toEqual(['election=300']);
   });
 
-  // Covers S9
   it('restarts a candidate’s timer if an earlier reload changed the election timeout', () => {
     const node = newNode({ config: { electionTimeoutMs: 9000 } });
     campaign(node);
@@ -83,7 +80,6 @@ describe('reloading a shorter heartbeat timeout', () => {
 });
 
 describe('reloading other config values', () => {
-  // Covers S9
   it.each<[string, (node: NodeState) => unknown]>([
     ['follower', (node) => step(node, { kind: 'start' })],
     ['candidate', (node) => campaign(node)],
@@ -96,7 +92,6 @@ describe('reloading other config values', () => {
     expect(node.config).toMatchObject({ ...longer, electionTimeoutMs: 9000, trailingLogs: 7 });
   });
 
-  // Covers S9
   it('applies a longer heartbeat timeout when the timer next fires', () => {
     const node = newNode();
     step(node, { kind: 'start' });
@@ -108,7 +103,6 @@ describe('reloading other config values', () => {
     expect(node.role).toBe(RaftState.Follower);
   });
 
-  // Covers S8
   it('applies trailingLogs at the next compaction', () => {
     const node = newNode({ log: [1, 1, 1, 1, 1, 1], commitIndex: 6 });
     reload(node, { trailingLogs: 1 });

@@ -30,7 +30,6 @@ function leader(): NodeState {
 }
 
 describe('setLeader', () => {
-  // Covers S155
   it('notifies observers only when the leader’s ID or address changes', () => {
     const node = newNode();
     expect(effectsOf((out) => setLeader(node, 'b:1', 'b', out)).list).toEqual([
@@ -46,7 +45,6 @@ describe('setLeader', () => {
 });
 
 describe('becoming a follower', () => {
-  // Covers S102
   it('only clears the known leader if already a follower', () => {
     const node = newNode();
     setLeader(node, 'b:1', 'b', new Effects());
@@ -55,7 +53,6 @@ describe('becoming a follower', () => {
     expect(out.timers).toEqual([]);
   });
 
-  // Covers S28
   it('cancels the election and logs the transition', () => {
     const logged: unknown[] = [];
     const info = (fields: object, text: string) => void logged.push([text, fields]);
@@ -70,7 +67,6 @@ describe('becoming a follower', () => {
     expect(() => checkInvariants(node)).not.toThrow();
   });
 
-  // Covers S27
   it('tears down leader state and updates the last contact time', () => {
     const node = leader();
     const out = effectsOf((effects) => becomeFollower(node, at(5), effects));
@@ -133,7 +129,6 @@ describe('shutting down', () => {
     expect(() => checkInvariants(node)).not.toThrow();
   });
 
-  // Covers S162
   it('prevents any further role change', () => {
     const node = newNode();
     becomeShutdown(node, at(5), new Effects());

@@ -59,7 +59,6 @@ describe('a node', () => {
 });
 
 describe('committing entries', () => {
-  // Covers S65
   it('hands each entry to the FSM only once', () => {
     const node = newNode({ log: [1, 1, 1] });
     const out = new Effects();
@@ -69,7 +68,6 @@ describe('committing entries', () => {
     expect(node.lastApplied).toBe(2);
   });
 
-  // Covers S65
   it('ignores a notification that does not advance the commit index', () => {
     const { node, leadership } = newLeader();
     commitWith(node, 'b', 2);

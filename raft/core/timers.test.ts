@@ -19,7 +19,7 @@ describe('heartbeatIntervalMs', () => {
 });
 
 describe('randomTimeoutMs', () => {
-  // Covers S25, test 145
+  // Go: TestRandomTimeout
   it('is at least the base and less than twice the base', () => {
     const draw = (seed: number, baseMs: number) => {
       const waitMs = randomTimeoutMs(seededRandom(seed), baseMs);

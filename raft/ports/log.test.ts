@@ -18,7 +18,6 @@ const store: LogStore = {
 };
 
 describe('log entry types', () => {
-  // Covers S203
   it('have Go’s numbers and names', () => {
     const names = [0, 1, 2, 3, 4, 5, 6].map(logTypeToString);
     expect(names).toEqual([
@@ -57,7 +56,7 @@ describe('log store capability detection', () => {
     expect(isRangeReading({ ...store, getLogRange: null } as LogStore)).toBe(false);
   });
 
-  // Covers test 40
+  // Go: TestRaft_LogStoreIsMonotonic
   it('treats a store as monotonic only if isMonotonic() returns true', () => {
     const returning = (result: unknown) => ({ ...store, isMonotonic: () => result }) as LogStore;
     expect([true, false, 'yes'].map((result) => isMonotonicStore(returning(result)))).toEqual([

@@ -70,7 +70,6 @@ describe('isHeartbeat', () => {
   const named = { protocolVersion: 3, id: utf8('a'), addr: utf8('a:1') };
   const entry = { index: 1, term: 1, type: 0, data: null, extensions: null } as const;
 
-  // Covers S185
   it.each([
     ['with the sender in the header', { term: 2, rpcHeader: named }, true],
     ['with the sender in the legacy field', { term: 2, leader: utf8('a:1') }, true],
@@ -90,7 +89,6 @@ describe('isHeartbeat', () => {
     expect(isHeartbeat(new AppendEntriesRequest(fields as never))).toBe(expected);
   });
 
-  // Covers S185
   it('returns false for other request types', () => {
     expect(isHeartbeat(new RequestVoteRequest({ term: 2, rpcHeader: named }))).toBe(false);
   });

@@ -40,7 +40,6 @@ describe('FSM capability detection', () => {
 });
 
 describe('Raft states', () => {
-  // Covers S203
   it('have Go’s numbers and names', () => {
     expect(RaftState).toEqual({ Follower: 0, Candidate: 1, Leader: 2, Shutdown: 3 });
     const states: number[] = [0, 1, 2, 3, 4];
@@ -69,13 +68,11 @@ describe('a stable store', () => {
     },
   });
 
-  // Covers S170
   it('has Go’s keys', () => {
     const keys = [KEY_CURRENT_TERM, KEY_LAST_VOTE_TERM, KEY_LAST_VOTE_CANDIDATE];
     expect(keys.map(utf8ToString)).toEqual(['CurrentTerm', 'LastVoteTerm', 'LastVoteCand']);
   });
 
-  // Covers S116
   it('may report a missing key by sentinel, message or zero value', async () => {
     for (const error of [ErrKeyNotFound, new Error('not found')]) {
       expect(await readUint64(failing(error), KEY_CURRENT_TERM)).toBe(0);

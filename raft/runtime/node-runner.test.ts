@@ -39,7 +39,6 @@ function countSettlements(futures: readonly Future<unknown>[]): { readonly count
 hideDefaultLog();
 
 describe('shutdown', () => {
-  // Covers S70, S163
   it('settles every future exactly once and leaves no timer running', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3);
     nodes.isolate(...others);
@@ -107,7 +106,6 @@ describe('shutdown', () => {
     expect(raft.currentTerm()).toBe(term);
   });
 
-  // Covers S161
   it('waits for the write in progress and starts no queued write', async () => {
     const store = new ExtendedHookedStore();
     const { time, raft } = await cluster(1, { store });
@@ -188,7 +186,6 @@ describe('shutdown', () => {
     await time.result(leader.raft.shutdown());
   });
 
-  // Covers S161
   it('tolerates repeated calls, including through `await using`', async () => {
     const { nodes, time, raft } = await cluster(1);
     const all = Promise.all([raft.shutdown(), raft.shutdown(), raft[Symbol.asyncDispose]()]);
@@ -220,7 +217,7 @@ describe('shutdown', () => {
 
 // Covers invariant 1: stop at the first failed write
 describe('fail-stop behaviour', () => {
-  // Covers S57, #163, #503, #683
+  // Go: hashicorp/raft#163, hashicorp/raft#503, hashicorp/raft#683
   it.each([
     ['a follower', 'throws'],
     ['a follower', 'hangs'],
@@ -267,7 +264,6 @@ describe('fail-stop behaviour', () => {
     await nodes.close();
   });
 
-  // Covers S201
   it('stops the node, not the process, when the FSM throws', async () => {
     const fsm = new ListFSM();
     const { nodes, time, raft } = await cluster(1, { fsm });
@@ -281,7 +277,6 @@ describe('fail-stop behaviour', () => {
     await nodes.close();
   });
 
-  // Covers S201
   it('stops the node when its store is closed while in use', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, raft } = await cluster(1, { store });

@@ -120,7 +120,6 @@ async function takeSnapshot(store: FileSnapshotStore, index: number): Promise<st
   return sink.id();
 }
 
-// Covers S173, S176
 it('syncs files and directory, renames, syncs the parent, then reaps', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);
@@ -156,7 +155,6 @@ it('syncs the base directory after creating the snapshot directory', async () =>
   ]);
 });
 
-// Covers S173
 it('leaves a complete snapshot or none, whichever call fails', async () => {
   const dryRunDisk = new WatchedFileSystem();
   const dryRunStore = await newStore(dryRunDisk);
@@ -203,7 +201,7 @@ it('leaves a complete snapshot if syncing the parent directory fails', async () 
   expect(meta.size).toBe(10);
 });
 
-// Covers S174, #714
+// Go: hashicorp/raft#714
 it('leaks no handle or directory when fsync fails', async () => {
   for (const end of ['close', 'cancel'] as const) {
     const disk = new WatchedFileSystem();
@@ -281,7 +279,6 @@ it('lets the caller reuse a chunk as soon as write() resolves', async () => {
   expect(Buffer.concat(read).equals(bytes)).toBe(true);
 });
 
-// Covers S173
 it('returns the same result from a second close()', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);

@@ -89,7 +89,7 @@ const factory: StoreFactory<SnapshotStore> = {
 describe('FileSnapshotStore', () => {
   for (const { name, run } of snapshotStoreConformance(factory)) it(name, run);
 
-  // Covers test 99, test 100
+  // Go: TestFileSnapshotStoreImpl, TestFileSnapshotSinkImpl
   it('implements SnapshotStore and SnapshotSink', async () => {
     const store = await openStore();
     const port: SnapshotStore = store;
@@ -98,7 +98,7 @@ describe('FileSnapshotStore', () => {
     expect(await port.list()).toEqual([]);
   });
 
-  // Covers test 101
+  // Go: TestFileSS_CreateSnapshotMissingParentDir
   it('creates a snapshot after its parent directory was deleted', async () => {
     const store = await openStore();
     await rm(base, { recursive: true });
@@ -106,7 +106,7 @@ describe('FileSnapshotStore', () => {
     expect(await indexesOf(store)).toEqual([10]);
   });
 
-  // Covers S173, test 102
+  // Go: TestFileSS_CreateSnapshot
   it('lists a snapshot with metadata and bytes once it is closed', async () => {
     const store = await openStore();
     const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
@@ -119,7 +119,7 @@ describe('FileSnapshotStore', () => {
     expect(await textOf(store, sink.id())).toBe('first\nsecond\n');
   });
 
-  // Covers S174, test 103
+  // Go: TestFileSS_CancelSnapshot
   it('removes a cancelled snapshot', async () => {
     const store = await openStore();
     const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
@@ -129,7 +129,7 @@ describe('FileSnapshotStore', () => {
     expect(await readdir(pathOf())).toEqual([]);
   });
 
-  // Covers S176, test 104
+  // Go: TestFileSS_Retention
   it('retains only the configured number of newest snapshots', async () => {
     const store = await openStore(2);
     for (let index = 10; index < 15; index += 1) await takeSnapshot(store, index);
@@ -137,7 +137,7 @@ describe('FileSnapshotStore', () => {
     expect(await readdir(pathOf())).toHaveLength(2);
   });
 
-  // Covers S171, test 105
+  // Go: TestFileSS_BadPerm
   it('reports an inaccessible or unwritable directory', async () => {
     await writeFile(base, 'a file where the directory should be');
     await expect(openStore()).rejects.toThrow(/^snapshot path not accessible: /);
@@ -146,14 +146,14 @@ describe('FileSnapshotStore', () => {
     await expect(openStore()).rejects.toThrow(/^permissions test failed: /);
   });
 
-  // Covers S171, test 106
+  // Go: TestFileSS_MissingParentDir
   it('creates missing parent directories', async () => {
     base = join(base, 'deep', 'down');
     await openStore();
     expect(await readdir(pathOf())).toEqual([]);
   });
 
-  // Covers S175, test 107, #395
+  // Go: TestFileSS_Ordering, hashicorp/raft#395
   it('sorts by term before index', async () => {
     const store = await openStore();
     await takeSnapshot(store, 204_917, 5);
@@ -161,7 +161,6 @@ describe('FileSnapshotStore', () => {
     expect(await indexesOf(store)).toEqual([130_350, 204_917]);
   });
 
-  // Covers S176
   it('immediately reaps a new snapshot with a lower term than those retained', async () => {
     const store = await openStore(1);
     await takeSnapshot(store, 10, 36);
@@ -170,7 +169,6 @@ describe('FileSnapshotStore', () => {
     expect(await readdir(pathOf())).toHaveLength(1);
   });
 
-  // Covers S172
   it('accepts only version 1 and writes to a .tmp directory', async () => {
     const store = await openStore();
     for (const version of [0, 2]) {
@@ -184,13 +182,11 @@ describe('FileSnapshotStore', () => {
     await sink.cancel();
   });
 
-  // Covers S171
   it.each([0, -1, 1.5, Number.NaN])('rejects a retain count of %s', async (retain) => {
     await expect(openStore(retain)).rejects.toThrow('must retain at least one snapshot');
     expect(existsSync(base)).toBe(false);
   });
 
-  // Covers S172, S175
   it('assigns unique IDs to snapshots with the same index and time', async () => {
     const clock = { wallTime: () => new Timestamp(7, 0) };
     const init = { fileSystem: nodeFileSystem, logger: silentLogger, clock };
@@ -267,7 +263,6 @@ describe('FileSnapshotStore', () => {
 });
 
 describe('FileSnapshotStore crash and corruption handling', () => {
-  // Covers S174
   it('removes only its own temporary directories after a crash', async () => {
     await mkdir(pathOf('3-10-1700000000000.tmp'), { recursive: true });
     await mkdir(pathOf('notes.tmp'));
@@ -291,7 +286,6 @@ describe('FileSnapshotStore crash and corruption handling', () => {
     expect((await reader.list()).map(({ index }) => index)).toEqual([12, 11]);
   });
 
-  // Covers S177
   it('rejects a checksum mismatch and logs both checksums', async () => {
     const { lines, logger } = recordingLogger();
     const store = await openStore(2, logger);
@@ -304,7 +298,6 @@ describe('FileSnapshotStore crash and corruption handling', () => {
     expect(lines.at(-1)).toEqual(['error CRC checksum failed', { stored, computed }]);
   });
 
-  // Covers S177
   it.each(['1234567890', '12345678', ''])(
     'rejects a state file of the wrong size: %j',
     async (text) => {
@@ -341,7 +334,6 @@ describe('FileSnapshotStore crash and corruption handling', () => {
     await expect(store.open(id)).rejects.toThrow('expected entry 10 of term 3, got 30 of term 3');
   });
 
-  // Covers S175
   it('skips unreadable and newer-version snapshots with a warning', async () => {
     const { lines, logger } = recordingLogger();
     const store = await openStore(9, logger);
@@ -378,7 +370,6 @@ describe('FileSnapshotStore crash and corruption handling', () => {
     expect((await readdir(pathOf())).sort()).toEqual([newer, next]);
   });
 
-  // Covers S176
   it('reaps an unreadable snapshot once enough newer ones exist', async () => {
     const store = await openStore(2);
     const snapshots = async () => (await readdir(pathOf())).sort();

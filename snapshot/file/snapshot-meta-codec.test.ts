@@ -131,7 +131,6 @@ describe('meta.json', () => {
     });
   });
 
-  // Covers S199
   it.each([
     ['', 'malformed meta.json: '],
     ['null', 'meta must be an object, got null'],

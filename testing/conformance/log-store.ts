@@ -22,7 +22,6 @@ import {
 import { assertEntries, assertMissing, entries, entry, NOW } from './log-entries.ts';
 
 const readWriteChecks: Checks<LogStore> = {
-  // Covers S167
   'reports first and last index 0 and no entries when empty': (store) => assertEntries(store, []),
 
   async 'reads back entries written by storeLog and storeLogs'(store) {
@@ -33,7 +32,6 @@ const readWriteChecks: Checks<LogStore> = {
     await assertMissing(store, 1_000_000);
   },
 
-  // Covers S167
   async 'throws the ErrLogNotFound instance for a missing entry'(store) {
     await assertMissing(store, 1);
     await store.storeLogs(entries(10, 12));
@@ -53,7 +51,6 @@ const readWriteChecks: Checks<LogStore> = {
     await assertEntries(store, [entry(1, 1), ...entries(2, 3, 2)]);
   },
 
-  // Covers S200
   async 'preserves entry types, null versus empty bytes, nanoseconds and time zones'(store) {
     const times = [ZERO_TIME, NOW, new Timestamp(-1, 999_999_999), new Timestamp(5, 1, -12_600)];
     const bodies = [null, new Uint8Array(0), Uint8Array.of(0, 255, 128)];
@@ -100,7 +97,6 @@ const readWriteChecks: Checks<LogStore> = {
 };
 
 const deleteChecks: Checks<LogStore> = {
-  // Covers S167
   async 'deletes inclusive ranges: a prefix, a suffix, one entry and the whole log'(store) {
     await store.storeLogs(entries(1, 20));
     await store.deleteRange(1, 5);
@@ -136,7 +132,6 @@ const deleteChecks: Checks<LogStore> = {
     await assertEntries(store, []);
   },
 
-  // Covers S167
   async 'allows gaps in the log, unless the store is monotonic'(store) {
     if (isMonotonicStore(store)) return;
     const far = 2 ** 40;
@@ -169,7 +164,6 @@ const deleteChecks: Checks<LogStore> = {
     await assertEntries(store, [...entries(4980, 4985, 2), ...entries(4991, 5000)]);
   },
 
-  // Covers S167
   async 'applies writes in call order, even if they are not awaited'(store) {
     const calls = [];
     for (let term = 1; term <= 20; term += 1) {
@@ -324,7 +318,6 @@ function reopenCases(
   const checks = {
     'remains empty after reopening': () => checkAfterReopen(async () => {}, []),
 
-    // Covers S167
     'retains acknowledged writes after reopening': () =>
       checkAfterReopen(
         async (store) => {

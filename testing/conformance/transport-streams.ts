@@ -37,7 +37,7 @@ async function expectShortRead(rpc: RPC): Promise<Error> {
 
 /** Checks for InstallSnapshot. */
 export const snapshotChecks: Checks<TransportPair> = {
-  // Covers test 121, test 131
+  // Go: TestTransport_InstallSnapshot, TestNetworkTransport_InstallSnapshot
   async 'delivers InstallSnapshot data unchanged'({ caller, server }) {
     for (const size of [0, 10, 3_000_000]) {
       const state = new Uint8Array(size).map((_, i) => i % 251);
@@ -67,7 +67,6 @@ export const snapshotChecks: Checks<TransportPair> = {
     }
   },
 
-  // Covers S119
   async 'allows responding to InstallSnapshot before its data is read'({ caller, server }) {
     const request = new InstallSnapshotRequest({ rpcHeader, term: 10, size: 2_000_000 });
     const calling = markHandled(
@@ -84,7 +83,7 @@ export const snapshotChecks: Checks<TransportPair> = {
     assertEquivalent('reply', await calling, reply);
   },
 
-  // Covers #651
+  // Go: hashicorp/raft#651
   async 'fails a snapshot whose length differs from its declared size'({ caller, server }) {
     for (const length of [8, 12]) {
       const request = new InstallSnapshotRequest({ rpcHeader, term: 10, size: 10 });
@@ -145,7 +144,7 @@ async function openPipeline({ caller, server }: TransportPair): Promise<AppendPi
 
 /** Checks for AppendEntries pipelines. */
 export const pipelineChecks: Checks<TransportPair> = {
-  // Covers test 119, test 129
+  // Go: TestTransport_AppendEntriesPipeline, TestNetworkTransport_AppendEntriesPipeline
   'returns pipeline responses in request order': async ({ caller, server }) => {
     const pipeline = await openPipeline({ caller, server });
     if (pipeline === null) return;
@@ -183,7 +182,6 @@ export const pipelineChecks: Checks<TransportPair> = {
     await pipeline.close();
   },
 
-  // Covers S192
   async 'fails in-flight requests when a pipeline is closed'({ caller, server }) {
     const pipeline = await openPipeline({ caller, server });
     if (pipeline === null) return;
@@ -197,7 +195,6 @@ export const pipelineChecks: Checks<TransportPair> = {
     await pipeline.close();
   },
 
-  // Covers S195
   async 'fails only the affected pipeline request on an error response'({ caller, server }) {
     const pipeline = await openPipeline({ caller, server });
     if (pipeline === null) return;
@@ -216,7 +213,6 @@ export const pipelineChecks: Checks<TransportPair> = {
     await pipeline.close();
   },
 
-  // Covers S189
   async 'applies backpressure to a pipeline whose peer does not respond'({ caller, server }) {
     const pipeline = await openPipeline({ caller, server });
     if (pipeline === null) return;

@@ -44,13 +44,13 @@ export type { TransportFactory, TransportPair } from './transport-fixture.ts';
 const DEFAULT_TIMEOUT_MS = 30_000;
 
 const rpcChecks: Checks<TransportPair> = {
-  // Covers test 118, test 128
+  // Go: TestTransport_AppendEntries, TestNetworkTransport_AppendEntries
   'round-trips AppendEntries': ({ caller, server }) =>
     assertRoundTrip(server, appendRequest(), appendResponse(90), (request) =>
       caller.appendEntries('id', server.localAddr(), request),
     ),
 
-  // Covers test 120, test 130
+  // Go: TestTransport_RequestVote, TestNetworkTransport_RequestVote
   'round-trips RequestVote': ({ caller, server }) => {
     const request = new RequestVoteRequest({
       rpcHeader,
@@ -83,7 +83,6 @@ const rpcChecks: Checks<TransportPair> = {
       (args) => caller.timeoutNow('id', server.localAddr(), args),
     ),
 
-  // Covers S190
   async 'preserves the message of a remote error'({ caller, server }) {
     const failing = expectFailure('the call', () =>
       caller.appendEntries('id', server.localAddr(), appendRequest()),
@@ -99,7 +98,6 @@ const rpcChecks: Checks<TransportPair> = {
     );
   },
 
-  // Covers S184
   'matches out-of-order responses to concurrent requests': async ({ caller, server }) => {
     const pending = Array.from({ length: 8 }, (_, i) =>
       markHandled(caller.appendEntries('id', server.localAddr(), appendRequest(i))),
@@ -118,7 +116,6 @@ const rpcChecks: Checks<TransportPair> = {
     );
   },
 
-  // Covers S193
   async 'does not share entry buffers between sender and receiver'({ caller, server }) {
     const data = utf8('unharmed');
     const request = new AppendEntriesRequest({ rpcHeader, term: 1, entries: [entry(1, data)] });
@@ -134,13 +131,12 @@ const rpcChecks: Checks<TransportPair> = {
     assertEqual('sender buffer', data, utf8('unharmed'));
   },
 
-  // Covers test 122, test 134
+  // Go: TestTransport_EncodeDecode, TestNetworkTransport_EncodeDecode
   'round-trips an address through encodePeer and decodePeer': async ({ caller, server }) => {
     const address = server.localAddr();
     assertSame('address', caller.decodePeer(caller.encodePeer('id', address)), address);
   },
 
-  // Covers S200
   async 'preserves every field of every entry type'({ caller, server }) {
     const entries = Object.values(LogType).map((type, i) => ({
       index: 2 ** (8 * i),
@@ -156,7 +152,6 @@ const rpcChecks: Checks<TransportPair> = {
     );
   },
 
-  // Covers S199
   'preserves integers up to Number.MAX_SAFE_INTEGER': ({ caller, server }) => {
     const largest = Number.MAX_SAFE_INTEGER;
     const request = new AppendEntriesRequest({
@@ -203,7 +198,6 @@ const rpcChecks: Checks<TransportPair> = {
     }
   },
 
-  // Covers S185
   async 'delivers heartbeats with and without a heartbeat handler'({ caller, server }) {
     const heartbeat = new AppendEntriesRequest({ rpcHeader, term: 10 });
     let handled = 0;
@@ -233,7 +227,6 @@ const rpcChecks: Checks<TransportPair> = {
 };
 
 const closeChecks: Checks<TransportPair> = {
-  // Covers S187
   async 'fails in-flight calls and closes the consumer channel on close'({ caller, server }) {
     if (!supportsClose(caller)) return;
     const failing = expectFailure('the call', () =>

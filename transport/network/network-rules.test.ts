@@ -97,7 +97,6 @@ describe('connection pool', () => {
     return new ClientConnection('b:1', stream, systemClock);
   }
 
-  // Covers S180
   it('returns connections in LIFO order and rejects broken ones', () => {
     const pool = new ConnectionPool(2);
     const first = idle();
@@ -112,7 +111,6 @@ describe('connection pool', () => {
     expect(pool.put(third)).toBe(false);
   });
 
-  // Covers S180
   it('keeps a connection only after a successful response from the intended server', async () => {
     const caller = await newTransport();
     const server = await newTransport();
@@ -132,7 +130,8 @@ describe('connection pool', () => {
 });
 
 describe('ServerAddressProvider', () => {
-  // Covers S183, test 128, test 129, test 130, test 131
+  // Go: TestNetworkTransport_AppendEntries, TestNetworkTransport_AppendEntriesPipeline
+  // Go: TestNetworkTransport_RequestVote, TestNetworkTransport_InstallSnapshot
   it('resolves the address for every RPC type', async () => {
     const server = await newTransport();
     const serverAddr = () => server.localAddr();
@@ -173,7 +172,6 @@ describe('ServerAddressProvider', () => {
 });
 
 describe('installSnapshot', () => {
-  // Covers S182
   it('closes its connection after the response', async () => {
     const caller = await newTransport();
     const server = await newTransport();
@@ -189,7 +187,6 @@ describe('installSnapshot', () => {
 });
 
 describe('transport timeout', () => {
-  // Covers S181
   it('applies to dialing', async () => {
     const limits: number[] = [];
     const stream: StreamLayer = {
@@ -208,7 +205,6 @@ describe('transport timeout', () => {
     expect(limits).toEqual([1234, 1234]);
   });
 
-  // Covers S181
   it('applies to each pipelined response', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock, maxRPCsInFlight: 10 });
@@ -225,7 +221,6 @@ describe('transport timeout', () => {
     await pipeline.close();
   });
 
-  // Covers S181
   it('is disabled when set to 0', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ timeout: 0, clock });
@@ -245,7 +240,6 @@ describe('transport timeout', () => {
 });
 
 describe('heartbeats', () => {
-  // Covers S186
   it('do not wait behind log traffic', async () => {
     const caller = await newTransport({ maxRPCsInFlight: 10 });
     const server = await newTransport();
@@ -269,7 +263,6 @@ describe('heartbeats', () => {
 describe('numbers beyond 2^53-1', () => {
   const key = `a4${hex(utf8('Term'))}`;
 
-  // Covers S199
   it('close the connection and log the field name when found in a request', async () => {
     const lines: string[] = [];
     const error = ({ error: cause }: LogFields, text: string): void => {
@@ -288,7 +281,6 @@ describe('numbers beyond 2^53-1', () => {
     expect(server.consumer().tryReceive()).toBeUndefined();
   });
 
-  // Covers S199
   it('fail the RPC when found in a response', async () => {
     const caller = await newTransport();
     const { address } = await newRawServer(replyWith(`${key}cfffffffffffffffff`));
@@ -296,7 +288,6 @@ describe('numbers beyond 2^53-1', () => {
     expect(caller.pooledConnections(address)).toBe(0);
   });
 
-  // Covers S199
   it('are not sent', async () => {
     const caller = await newTransport();
     const { address, got } = await newRawServer(emptyReply);
@@ -323,7 +314,7 @@ describe('timestamp encoding', () => {
   const log = { index: 1, term: 1, type: 0, data: null, extensions: null, appendedAt } as const;
   const append = new AppendEntriesRequest({ term: 1, entries: [log] });
 
-  // Covers #473
+  // Go: hashicorp/raft#473
   it.each([
     [false, 'af010000000edce5e800075bcd15ffff'],
     [true, 'a81d6f34546553f100'],

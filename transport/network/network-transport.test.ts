@@ -60,7 +60,7 @@ async function fillPool(caller: NetworkTransport, server: NetworkTransport): Pro
 }
 
 describe('NetworkTransport connections', () => {
-  // Covers test 125
+  // Go: TestNetworkTransport_StartStop
   it('starts and stops', async () => {
     const transport = await newTransport();
     expect(transport.isShutdown()).toBe(false);
@@ -70,7 +70,7 @@ describe('NetworkTransport connections', () => {
     await transport.close();
   });
 
-  // Covers S187, test 126
+  // Go: TestNetworkTransport_CloseStreams
   it('empties the pool on closeStreams and redials for later RPCs', async () => {
     const caller = await newTransport();
     const server = await newTransport();
@@ -82,7 +82,7 @@ describe('NetworkTransport connections', () => {
     expect(caller.pooledConnections(server.localAddr())).toBe(3);
   });
 
-  // Covers S180, test 136
+  // Go: TestNetworkTransport_PooledConn
   it.each([0, 2, 3])('pools at most maxPool = %i connections', async (n) => {
     const caller = await newTransport({ maxPool: n });
     const server = await newTransport();
@@ -90,7 +90,6 @@ describe('NetworkTransport connections', () => {
     expect(caller.pooledConnections(server.localAddr())).toBe(n);
   });
 
-  // Covers S180
   it('removes an idle connection from the pool as soon as the peer closes it', async () => {
     const caller = await newTransport();
     const server = await newTransport();
@@ -99,7 +98,6 @@ describe('NetworkTransport connections', () => {
     await until(() => caller.pooledConnections(server.localAddr()) === 0);
   });
 
-  // Covers S183
   it('dials the address returned by a sync or async address provider', async () => {
     const server = await newTransport();
     for (const serverAddr of [() => server.localAddr(), async () => server.localAddr()]) {
@@ -110,7 +108,6 @@ describe('NetworkTransport connections', () => {
     }
   });
 
-  // Covers S183
   it('warns and uses the fallback address when the address provider throws', async () => {
     const warnings: string[] = [];
     const logger = { ...silentLogger, warn: (_f: object, text: string) => warnings.push(text) };
@@ -125,7 +122,7 @@ describe('NetworkTransport connections', () => {
     expect(warnings).toEqual(['unable to get address for server, using fallback address']);
   });
 
-  // Covers S183, test 135
+  // Go: TestNetworkTransport_EncodeDecode_AddressProvider
   it('uses the address provider in encodePeer', async () => {
     const serverAddr = () => 'localhost:11111';
     const transport = await newTransport({ serverAddressProvider: { serverAddr } });
@@ -141,7 +138,7 @@ describe('NetworkTransport connections', () => {
     expect([addressOf('s0'), addressOf('s1')]).toEqual(['given:1', 'found:1']);
   });
 
-  // Covers S185, test 127
+  // Go: TestNetworkTransport_Heartbeat_FastPath
   it('delivers heartbeats to the handler instead of the consumer', async () => {
     const caller = await newTransport();
     const server = await newTransport();
@@ -169,7 +166,7 @@ describe('NetworkTransport connections', () => {
 });
 
 describe('NetworkTransport pipeline', () => {
-  // Covers S187, test 132
+  // Go: TestNetworkTransport_AppendEntriesPipeline_CloseStreams
   it('fails futures when the receiver calls closeStreams', async () => {
     for (const isClosing of [true, false]) {
       const caller = await newTransport();
@@ -202,7 +199,7 @@ describe('NetworkTransport pipeline', () => {
     }
   });
 
-  // Covers S189, test 133
+  // Go: TestNetworkTransport_AppendEntriesPipeline_MaxRPCsInFlight
   it('is unsupported when maxRPCsInFlight is 1', async () => {
     const caller = await newTransport({ maxRPCsInFlight: 1 });
     await expect(caller.appendEntriesPipeline('id', 'any:1')).rejects.toBe(
@@ -210,7 +207,7 @@ describe('NetworkTransport pipeline', () => {
     );
   });
 
-  // Covers S189, test 133
+  // Go: TestNetworkTransport_AppendEntriesPipeline_MaxRPCsInFlight
   it.each([0, 2, 10])(
     'blocks the send that fills the pipeline when maxRPCsInFlight is %i',
     async (max) => {
@@ -233,7 +230,7 @@ describe('NetworkTransport pipeline', () => {
     },
   );
 
-  // Covers S85, #612, #611
+  // Go: hashicorp/raft#612, hashicorp/raft#611
   it('times out a blocked send when the consumer stops reading', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock, maxRPCsInFlight: 2 });
@@ -248,7 +245,7 @@ describe('NetworkTransport pipeline', () => {
     await pipeline.close();
   });
 
-  // Covers S85, #612, #611
+  // Go: hashicorp/raft#612, hashicorp/raft#611
   it('rejects a blocked send when the connection or pipeline closes', async () => {
     for (const end of ['connection', 'pipeline']) {
       const caller = await newTransport({ maxRPCsInFlight: 2 });
@@ -270,7 +267,6 @@ describe('NetworkTransport pipeline', () => {
 });
 
 describe('NetworkTransport timeouts', () => {
-  // Covers S180, S181
   it('times out an RPC with no response and discards its connection', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock });
@@ -284,7 +280,6 @@ describe('NetworkTransport timeouts', () => {
     late.respond(response, null);
   });
 
-  // Covers S182
   it('scales the snapshot timeout with the snapshot size', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock });
@@ -301,7 +296,6 @@ describe('NetworkTransport timeouts', () => {
     await expect(call).rejects.toMatchObject({ code: 'ERR_TRANSPORT_TIMEOUT' });
   });
 
-  // Covers S182
   it('times out a snapshot whose source hangs', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock });
@@ -319,7 +313,7 @@ describe('NetworkTransport timeouts', () => {
 });
 
 describe('snapshot size mismatch', () => {
-  // Covers #651
+  // Go: hashicorp/raft#651
   it.each([
     [12, 'expected a snapshot of 10 bytes, got more'],
     [8, 'expected a snapshot of 10 bytes, got 8'],
@@ -345,7 +339,6 @@ describe('snapshot size mismatch', () => {
 });
 
 describe('NetworkTransport.close', () => {
-  // Covers S187
   it('rejects dialing, in-flight and pipelined RPCs, and leaks no timers', async () => {
     const clock = new ManualClock();
     const caller = await newTransport({ clock, maxRPCsInFlight: 2 });

@@ -8,7 +8,7 @@ import { NetworkTransport } from './network-transport.ts';
 import { newNetworkTransport, newNetworkTransportWithConfig } from './new-network-transport.ts';
 
 describe('accept loop', () => {
-  // Covers S188, test 137
+  // Go: TestNetworkTransport_ListenBackoff
   it('backs off exponentially from 5 ms to 1 s when accept fails', async () => {
     const clock = new ManualClock();
     const lines: string[] = [];
@@ -41,7 +41,6 @@ describe('accept loop', () => {
     expect(clock.pending).toBe(0);
   });
 
-  // Covers S188
   it('resets the backoff after a successful accept', async () => {
     const clock = new ManualClock();
     let calls = 0;

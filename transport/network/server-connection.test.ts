@@ -120,7 +120,6 @@ const ok = (term: number) => new AppendEntriesResponse({ term });
 const turn = () => new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
 
 describe('ServerConnection requests', () => {
-  // Covers S184
   it('delivers requests concurrently and writes responses in request order', async () => {
     connection.received(concatBytes([append(1), append(2), append(3)]));
     const [first, second, third] = takeRequests();
@@ -239,7 +238,6 @@ describe('ServerConnection snapshots', () => {
     expect(terms(takeRequests())).toEqual([2]);
   });
 
-  // Covers S119
   it('discards the rest of a snapshot after an early response, then reads the next request', async () => {
     connection.received(concatBytes([snapshotOf(10), utf8('12345')]));
     const rpc = takeRequest();
@@ -315,7 +313,6 @@ describe('ServerConnection snapshots', () => {
 describe('ServerConnection closing', () => {
   const lines = () => errors.map(([{ error }, message]) => [message, String(error)]);
 
-  // Covers S184
   it.each([
     ['an unknown RPC type', [9, 0x80], 'unknown rpc type 9'],
     ['a body that is not a struct', [0, 0xa1], 'expected a struct as a map or an array, got 0xa1'],
@@ -334,14 +331,12 @@ describe('ServerConnection closing', () => {
     expect(takeRequests()).toEqual([]);
   });
 
-  // Covers S184
   it('logs nothing on EOF between requests', () => {
     connection.ended();
     expect(stream.events).toEqual(['end']);
     expect(errors).toEqual([]);
   });
 
-  // Covers S184
   it('logs one error on EOF in the middle of a request', () => {
     connection.received(append(1).slice(0, -1));
     connection.ended();
@@ -375,7 +370,6 @@ describe('ServerConnection closing', () => {
     expect(stream.events).toEqual(['destroy']);
   });
 
-  // Covers S187
   it('sends pending responses but accepts no new requests while draining', async () => {
     connection.received(encodeRequest(new TimeoutNowRequest({})));
     connection.drain();

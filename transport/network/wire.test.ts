@@ -300,7 +300,6 @@ describe('reply codec', () => {
     return buffer;
   }
 
-  // Covers S190
   it('preserves the error message verbatim', () => {
     const error = new Error('100%d of it: ünïcode %!s(MISSING)');
     const decoder = encodeReply({ error, response: null }).takeValues(VALUES_PER_REPLY);

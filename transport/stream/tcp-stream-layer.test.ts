@@ -12,28 +12,26 @@ interface TCPHandle {
 }
 
 describe('TCP transport', () => {
-  // Covers S191, test 138, test 139
+  // Go: TestTCPTransport_BadAddr, TestTCPTransport_EmptyAddr
   it.each(['0.0.0.0:0', ':0', '[::]:0'])('rejects %s as not advertisable', async (address) => {
     await expect(newTCPTransport(address, null, 1, 0, silentLogger)).rejects.toThrow(
       /local bind address is not advertisable/,
     );
   });
 
-  // Covers S191, test 140
+  // Go: TestTCPTransport_WithAdvertise
   it('returns the advertised address from localAddr', async () => {
     const transport = await newTCPTransport('0.0.0.0:0', '127.0.0.1:12345', 1, 0, silentLogger);
     expect(transport.localAddr()).toBe('127.0.0.1:12345');
     await transport.close();
   });
 
-  // Covers S191
   it('resolves the bind hostname and reports the assigned port', async () => {
     const transport = await newTCPTransport('localhost:0', null, 1, 0, silentLogger);
     expect(transport.localAddr()).toMatch(/^(127\.0\.0\.1|\[::1\]):[1-9]\d*$/);
     await transport.close();
   });
 
-  // Covers S191
   it('enables no-delay and keep-alive on both ends', async () => {
     const probe = net.connect({ port: 1, lookup: () => {} });
     const prototype: TCPHandle = Object.getPrototypeOf(Reflect.get(probe, '_handle'));

@@ -139,7 +139,6 @@ describe('TLS transport with a shared CA', () => {
     old.destroy();
   });
 
-  // Covers S191
   it('enables no-delay and keep-alive on both ends', async () => {
     const probe = net.connect({ port: 1, lookup: () => {} });
     const prototype: TCPHandle = Object.getPrototypeOf(Reflect.get(probe, '_handle'));

@@ -85,10 +85,7 @@ async function disruptLinks(
   for (const link of links) link.set('open');
 }
 
-/**
- * All faults, by name. Those that need only a {@link ProcessContext} also work on replicas. Tags
- * such as "test 155" refer to the hashicorp/raft tests listed in docs/maintainers/behaviour.md.
- */
+/** All faults, by name. Those that need only a {@link ProcessContext} also work on replicas. */
 export const faults = {
   'a short pause': (context: ProcessContext, id) => pause(context, id, SHORT_PAUSE_MS),
   'a long pause': (context: ProcessContext, id) => pause(context, id, LONG_PAUSE_MS),
@@ -97,7 +94,7 @@ export const faults = {
     await terminate(cluster, id);
     await cluster.start(id);
   },
-  // Covers test 155
+  // Go: fuzzy/TestRaft_NoIssueSanity
   'no fault': async ({ clients }) => clients.waitForProgress(100),
   'kill -9': async (context) => {
     const ids = pickNodes(context, randomInteger(context.random, 1, 2));
@@ -113,7 +110,7 @@ export const faults = {
   SIGSTOP: readFromPaused,
   'SIGSTOP of the leader, until the others serve': pauseLeader,
   'SIGTERM of the leader': terminateLeader,
-  // Covers test 156, test 157
+  // Go: fuzzy/TestRaft_SlowSendVote, fuzzy/TestRaft_SlowRecvVote
   'slow votes': async (context) => {
     const links = pickNodes(context, 2).flatMap((id) => context.cluster.linksOf(id));
     await disruptLinks(links, 'open', randomInteger(context.random, 1000, 2000));
@@ -121,7 +118,7 @@ export const faults = {
   'slow links': ({ cluster, random }) =>
     disruptLinks(cluster.links(), 'open', randomInteger(random, 20, 150)),
   'stalled links': ({ cluster }, id) => disruptLinks(cluster.linksOf(id), 'stalled'),
-  // Covers test 158
+  // Go: fuzzy/TestRaft_LeaderPartitions
   'a partition of the leader and up to two more': async (context) => {
     const { cluster, random } = context;
     const isolated = [
@@ -136,7 +133,7 @@ export const faults = {
       'cut',
     );
   },
-  // Covers test 159, test 160
+  // Go: fuzzy/TestRaft_AddMembership, fuzzy/TestRaft_AddRemoveNodesNotLeader
   'a follower is added and removed': async (context) => {
     const { cluster } = context;
     await cluster.start('spare');
@@ -146,10 +143,10 @@ export const faults = {
     await cluster.stop('spare');
     cluster.replace('spare', 'ts');
   },
-  // Covers test 161
+  // Go: fuzzy/TestRaft_RemoveLeader
   'the leader is removed': async (context) =>
     replaceMember(context, await context.cluster.leader()),
-  // Covers test 162
+  // Go: fuzzy/TestRaft_RemovePartitionedNode
   'a partitioned node is removed': async (context, id) => {
     for (const link of context.cluster.linksOf(id)) link.set('cut');
     await removeMember(context.cluster, id);
@@ -157,7 +154,7 @@ export const faults = {
     await sleep(OUTAGE_MS / 2);
     await replaceMember(context, id);
   },
-  // Covers test 163
+  // Go: fuzzy/TestRaft_FuzzyLeadershipTransfer
   'leadership transfers': async (context) => {
     for (let time = 0; time < 4; time += 1) {
       await context.clients.waitForProgress(20);

@@ -30,7 +30,7 @@ async function join(cluster: ProcessCluster, ids: readonly string[]): Promise<vo
   }
 }
 
-// Covers test 77
+// Go: TestRaft_Integ
 it('loses no commands while a TCP cluster gains and loses servers', async () => {
   const cluster = await startCluster([spec('n0')]);
   await apply100(cluster, 10, 100);

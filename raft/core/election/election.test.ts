@@ -25,7 +25,6 @@ import { RaftState } from '../../state.ts';
 const noPreVote = { config: { preVote: false } };
 
 describe('a candidate', () => {
-  // Covers S37
   it('saves its term and its own vote before it sends requests', () => {
     const node = newNode({ ...noPreVote, log: [1, 3], currentTerm: 4 });
     const out = campaign(node);
@@ -57,7 +56,6 @@ describe('a candidate', () => {
     expect(effectsOfKind(out, 'sendVote').map(({ to }) => to.id)).toEqual(['b', 'c']);
   });
 
-  // Covers S37, S121
   it('sends the snapshot’s index and term when its log is empty', () => {
     const out = campaign(newNode({ ...noPreVote, log: [], snapshot: { index: 8, term: 3 } }));
     expect(effectsOfKind(out, 'sendVote')[0]?.request).toMatchObject({
@@ -66,7 +64,6 @@ describe('a candidate', () => {
     });
   });
 
-  // Covers S42
   it('becomes leader immediately if it is the only voter', () => {
     const node = newNode({ servers: voters('a') });
     const out = campaign(node);
@@ -83,7 +80,6 @@ describe('a candidate', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  // Covers S32
   it('logs each step', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ logger: log });
@@ -103,7 +99,6 @@ describe('a candidate', () => {
 });
 
 describe('RequestVote replies', () => {
-  // Covers S40
   it('wins on a majority, reporting the state change before the leader change', () => {
     const node = newNode(noPreVote);
     campaign(node);
@@ -117,7 +112,6 @@ describe('RequestVote replies', () => {
     expect(node.candidacy).toBeNull();
   });
 
-  // Covers S38
   it('counts each voter once', () => {
     const node = newNode({ ...noPreVote, servers: voters('a', 'b', 'c', 'd', 'e') });
     campaign(node);
@@ -136,7 +130,6 @@ describe('RequestVote replies', () => {
     expect(candidacyOf(node).tally).toMatchObject({ granted: 1, refused: 1 });
   });
 
-  // Covers S38
   it('steps down and persists the term on seeing a newer term', () => {
     const node = newNode(noPreVote);
     campaign(node);
@@ -149,7 +142,6 @@ describe('RequestVote replies', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, currentTerm: 7, candidacy: null });
   });
 
-  // Covers S38
   it('counts an RPC error as a rejection', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ ...noPreVote, logger: log });
@@ -161,7 +153,6 @@ describe('RequestVote replies', () => {
     expect(lines.at(-1)).toBe('error: failed to make requestVote RPC');
   });
 
-  // Covers S39
   it('ignores replies to an earlier candidacy, even with a newer term', () => {
     const node = newNode({ ...noPreVote, servers: voters('a', 'b', 'c', 'd', 'e') });
     campaign(node);
@@ -212,7 +203,6 @@ describe('election timeout', () => {
     expect(lines).toContain('warn: Election timeout reached, restarting election');
   });
 
-  // Covers S35
   it('returns to the pre-vote phase even if the term was already incremented', () => {
     const node = newNode();
     campaign(node);
@@ -222,7 +212,6 @@ describe('election timeout', () => {
     expect(node.currentTerm).toBe(2);
   });
 
-  // Covers S31
   it('retries a leadership transfer election as a normal election', () => {
     const node = newNode();
     receiveTimeoutNow(node);
@@ -240,7 +229,6 @@ describe('election timeout', () => {
 });
 
 describe('a non-voting candidate', () => {
-  // Covers S41
   it('does not vote for itself, but may win', () => {
     const servers = new Configuration([
       server('b'),

@@ -89,7 +89,7 @@ function failed(code: string, message: RegExp, requestID = REQUEST_ID) {
 }
 
 describe('pickServer', () => {
-  // Covers test 54
+  // Go: TestRaft_LeadershipTransferPickServer
   it.each([
     [{}, undefined],
     [{ a: 9 }, 'a'],
@@ -115,7 +115,7 @@ describe('pickServer', () => {
     expect(pickServer(node, leadershipOf(node), at(0))?.server.id).toBe('c');
   });
 
-  // Covers test 65, #398
+  // Go: TestRaft_LeadershipTransferIgnoresNonvoters, hashicorp/raft#398
   it('skips nonvoters', () => {
     const servers = new Configuration([server('a'), server('b', ServerSuffrage.Nonvoter)]);
     const { node } = newLeader({ servers });
@@ -139,7 +139,6 @@ describe('pickServer', () => {
 });
 
 describe('a leadership transfer', () => {
-  // Covers S90
   it('sends TimeoutNow to a server that has every entry, at the given address', () => {
     const node = stableLeader();
     expect(timersOf(transfer(node))).toEqual(['transfer=2000']);
@@ -159,7 +158,6 @@ describe('a leadership transfer', () => {
     expect(leadershipOf(node).transfer?.phase).toBe('catching-up');
   });
 
-  // Covers S83, S91
   it('replicates all entries to the target before sending TimeoutNow', () => {
     const node = stableLeader();
     step(node, { kind: 'propose', proposals: [command, command] });
@@ -173,7 +171,6 @@ describe('a leadership transfer', () => {
     expect(effectsOfKind(receiveReply(node), 'sendTimeoutNow')).toEqual([]);
   });
 
-  // Covers S90
   it('picks a target if none is specified', () => {
     const node = stableLeader();
     expect(singleEffect(runUntilTimeoutNow(node, null), 'sendTimeoutNow')).toMatchObject({
@@ -182,7 +179,7 @@ describe('a leadership transfer', () => {
     });
   });
 
-  // Covers S60, test 63, #581
+  // Go: TestRaft_LeadershipTransferLeaderRejectsClientRequests, hashicorp/raft#581
   it('rejects writes while in progress but still serves verifyLeader', () => {
     const node = stableLeader();
     transfer(node);
@@ -195,7 +192,7 @@ describe('a leadership transfer', () => {
     expect(effectsOfKind(step(node, { kind: 'verify', requestID: 9 }), 'fail')).toEqual([]);
   });
 
-  // Covers S90, test 59
+  // Go: TestRaft_LeadershipTransferToInvalidID
   it.each([
     ['to an unknown server', 'abc', 'ERR_UNKNOWN_PEER', /cannot find replication state for abc/],
     ['to itself', 'a', 'ERR_UNKNOWN_PEER', /cannot find replication state for a/],
@@ -207,7 +204,7 @@ describe('a leadership transfer', () => {
     expect(leadershipOf(node).transfer).toBeNull();
   });
 
-  // Covers test 56
+  // Go: TestRaft_LeadershipTransferWithOneNode
   it('fails when there is no other voter', () => {
     const { node } = newLeader({ servers: voters('a') });
     expect(transfer(node, null).list).toEqual([
@@ -215,7 +212,7 @@ describe('a leadership transfer', () => {
     ]);
   });
 
-  // Covers S89, #413
+  // Go: hashicorp/raft#413
   it('fails on a non-leader', () => {
     const error = ErrNotLeader;
     expect(transfer(newNode()).list).toEqual([{ kind: 'fail', requestID: REQUEST_ID, error }]);
@@ -226,7 +223,6 @@ describe('leadership transfer completion', () => {
   const error = new Error('unreachable');
   const done = { reply: new TimeoutNowResponse() };
 
-  // Covers S92
   it('succeeds when the leader is deposed, even by a server other than the target', () => {
     const node = stableLeader();
     transfer(node);
@@ -242,7 +238,7 @@ describe('leadership transfer completion', () => {
     expect(timersOf(out)).toContain('transfer=off');
   });
 
-  // Covers S92, #493
+  // Go: hashicorp/raft#493
   it('fails on timeout, after which the leader accepts writes again', () => {
     const { log, lines } = recordingLogger();
     const node = stableLeader({ logger: log });
@@ -255,7 +251,7 @@ describe('leadership transfer completion', () => {
     expect(step(node, { kind: 'timer', timer: 'transfer' }).list).toEqual([]);
   });
 
-  // Covers test 60, #493
+  // Go: TestRaft_LeadershipTransferToInvalidAddress, hashicorp/raft#493
   it('fails when the target is unreachable', () => {
     const node = stableLeader();
     const { transfer: current } = singleEffect(runUntilTimeoutNow(node), 'sendTimeoutNow');
@@ -287,7 +283,6 @@ describe('leadership transfer completion', () => {
     expect(leadershipOf(node).transfer?.id).toBe('b');
   });
 
-  // Covers S92
   it('restarts the timeout once TimeoutNow is acknowledged', () => {
     const node = stableLeader();
     const { transfer: current } = singleEffect(runUntilTimeoutNow(node), 'sendTimeoutNow');
@@ -308,7 +303,7 @@ describe('leadership transfer completion', () => {
     expect(leadershipOf(node).transfer?.requestID).toBe(9);
   });
 
-  // Covers S45, S94, #696
+  // Go: hashicorp/raft#696
   it('does not carry a transfer over to a later term as leader', () => {
     const node = stableLeader();
     const { transfer: first } = singleEffect(runUntilTimeoutNow(node), 'sendTimeoutNow');

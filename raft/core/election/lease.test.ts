@@ -16,7 +16,6 @@ import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
 
 describe('leader lease', () => {
-  // Covers S51
   it('schedules the next check for when the quorum’s oldest contact expires', () => {
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd', 'e') });
     peerOf(node, 'b').lastContactMs = 900;
@@ -36,14 +35,12 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  // Covers S51
   it('is checked at most every 10 ms', () => {
     const { node } = newLeader();
     peerOf(node, 'b').lastContactMs = 501;
     expect(timersOf(checkLease(node, 1000))).toEqual(['lease=10']);
   });
 
-  // Covers S51
   it('expires when fewer than a quorum of voters have replied', () => {
     const { log, lines } = recordingLogger();
     const { node } = newLeader({ logger: log });
@@ -63,7 +60,6 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  // Covers S51
   it('is not renewed by nonvoters', () => {
     const servers = [server('a'), server('b'), server('c'), server('n', ServerSuffrage.Nonvoter)];
     const { node } = newLeader({ servers: new Configuration(servers) });
@@ -72,7 +68,6 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Follower);
   });
 
-  // Covers S51
   it('does not count a non-voting leader towards the quorum', () => {
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd') });
     node.configurations.latest = voters('b', 'c', 'd');
@@ -87,7 +82,6 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  // Covers S51
   it('logs unresponsive servers at warn level, then at debug after three lease timeouts', () => {
     const { log, lines } = recordingLogger();
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd', 'e'), logger: log });
@@ -109,7 +103,6 @@ describe('leader lease', () => {
   });
 });
 
-// Covers S54
 describe('a leader whose process was suspended', () => {
   it('sends heartbeats before it steps down', () => {
     const { node } = newLeader();

@@ -30,7 +30,6 @@ function requestPreVote(node: NodeState, from: string, fields: object): Effects 
 }
 
 describe('a candidate in the pre-vote phase', () => {
-  // Covers S33
   it('requests pre-votes for the next term from all other voters, persisting nothing', () => {
     const servers = new Configuration([
       server('b'),
@@ -63,7 +62,6 @@ describe('a candidate in the pre-vote phase', () => {
     expect(candidacyOf(node).tally).toMatchObject({ needed: 2, granted: 0 });
   });
 
-  // Covers S35
   it('starts the election after a majority has granted pre-votes, with a new timeout', () => {
     const node = newNode({ servers: voters('a', 'b', 'c', 'd', 'e') });
     campaign(node);
@@ -85,7 +83,6 @@ describe('a candidate in the pre-vote phase', () => {
     expect(node.currentTerm).toBe(1);
   });
 
-  // Covers S35
   it('waits for the election timeout after losing the pre-vote', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ logger: log });
@@ -97,7 +94,6 @@ describe('a candidate in the pre-vote phase', () => {
     expect(lines.at(-1)).toBe('info: pre-vote campaign failed, waiting for election timeout');
   });
 
-  // Covers S34
   it('steps down only for a term higher than the one it proposed', () => {
     const node = newNode();
     campaign(node);
@@ -108,7 +104,6 @@ describe('a candidate in the pre-vote phase', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, currentTerm: 3 });
   });
 
-  // Covers S36
   it('counts an RPC error as a rejection, but missing pre-vote support as a grant', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ servers: voters('a', 'b', 'c', 'd', 'e'), logger: log });
@@ -147,7 +142,7 @@ describe('a candidate in the pre-vote phase', () => {
 describe('RequestPreVote handler', () => {
   const upToDate = { term: 4, lastLogIndex: 2, lastLogTerm: 2 };
 
-  // Covers S27, S118, #609
+  // Go: hashicorp/raft#609
   it('grants a pre-vote without changing state', () => {
     const node = newNode({ log: [1, 2] });
     const before = { ...node, configurations: { ...node.configurations } };
@@ -166,7 +161,8 @@ describe('RequestPreVote handler', () => {
     expect(singleEffect(out, 'reply').reply).toMatchObject({ granted: true, term: 2 });
   });
 
-  // Covers S118, test 26, test 27, #606, #605
+  // Go: TestRaft_PreVote_ShouldNotRejectLeader, TestRaft_PreVote_ShouldRejectNonLeader
+  // Go: hashicorp/raft#606, hashicorp/raft#605
   it('grants a pre-vote only to the leader while one is known', () => {
     const node = newNode({ log: [1, 2] });
     node.leaderAddress = 'b:1';
@@ -187,7 +183,6 @@ describe('RequestPreVote handler', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
-  // Covers S118
   it.each([
     ['a non-member', 'z', {}, 'node is not in configuration'],
     ['a request with a stale term', 'b', { term: 1 }, 'our term is greater'],

@@ -45,7 +45,6 @@ function wasGranted(out: Effects): boolean {
 }
 
 describe('granting a vote', () => {
-  // Covers S27, S111, S115
   it('persists the vote together with the term before replying', () => {
     const node = voter();
     const request = voteRequestFrom('b', { term: 5, ...upToDate });
@@ -64,7 +63,6 @@ describe('granting a vote', () => {
     expect(kindsOf(out)).toEqual(['observe', 'persistHardState', 'reply']);
   });
 
-  // Covers S112
   it('falls back to the legacy candidate field if the header has no address', () => {
     const node = voter();
     requestVote(node, new RequestVoteRequest({ term: 5, candidate: utf8('old:1'), ...upToDate }));
@@ -84,7 +82,6 @@ describe('granting a vote', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, vote: voteFor('b', 9) });
   });
 
-  // Covers S117
   it('includes legacy peers in the reply with protocol version 1', () => {
     const out = requestVote(
       voter({ config: { protocolVersion: 1 } }),
@@ -112,7 +109,7 @@ describe('rejecting a vote request', () => {
     server('n', ServerSuffrage.Nonvoter),
   ]);
 
-  // Covers S111, #524
+  // Go: hashicorp/raft#524
   it.each([
     [
       'rejects a non-member but adopts its term',
@@ -159,7 +156,7 @@ describe('rejecting a vote request', () => {
     );
   });
 
-  // Covers S111, S112, test 21
+  // Go: TestRaft_VotingGrant_WhenLeaderAvailable
   it('rejects a candidate while another leader is known', () => {
     const { log, lines } = recordingLogger();
     const node = voter({ logger: log });
@@ -171,7 +168,6 @@ describe('rejecting a vote request', () => {
     expect(wasGranted(requestVote(node, voteRequestFrom('b', request)))).toBe(true);
   });
 
-  // Covers S112
   it('recognizes the current leader by ID rather than address', () => {
     const by = (id: string, addr: string) => {
       const rpcHeader = { protocolVersion: 3, id: utf8(id), addr: utf8(addr) };
@@ -185,7 +181,7 @@ describe('rejecting a vote request', () => {
     expect(wasGranted(requestVote(node, by('b', 'b:2')))).toBe(true);
   });
 
-  // Covers S111, test 21
+  // Go: TestRaft_VotingGrant_WhenLeaderAvailable
   it('grants the vote despite a known leader during a leadership transfer', () => {
     const node = voter();
     node.leaderAddress = 'b:1';
@@ -206,7 +202,6 @@ describe('rejecting a vote request', () => {
 });
 
 describe('a second vote request in the same term', () => {
-  // Covers S27, S114
   it('is granted to the same candidate without a write', () => {
     const { log, lines } = recordingLogger();
     const node = voter({ vote: voteFor('b', 2), logger: log });
@@ -241,7 +236,6 @@ describe('a second vote request in the same term', () => {
     expect(wasGranted(requestVote(restarted, request))).toBe(false);
   });
 
-  // Covers S114
   it('is rejected for a different candidate', () => {
     const node = voter({ vote: voteFor('b', 2) });
     const out = requestVote(node, voteRequestFrom('c', { term: 2, ...upToDate }));
@@ -261,7 +255,6 @@ describe('a second vote request in the same term', () => {
 });
 
 describe('a node without a configuration', () => {
-  // Covers S113
   it('votes for any candidate', () => {
     const node = newNode({ servers: new Configuration(), log: [] });
     expect(wasGranted(requestVote(node, voteRequestFrom('z', { term: 1 })))).toBe(true);

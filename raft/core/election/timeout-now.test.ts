@@ -19,7 +19,6 @@ import { RaftState } from '../../state.ts';
 import type { NodeState } from '../node-state.ts';
 
 describe('a server that receives TimeoutNow', () => {
-  // Covers S95
   it('skips pre-vote and requests votes with the leadershipTransfer flag', () => {
     const node = newNode();
     const out = receiveTimeoutNow(node);
@@ -48,7 +47,7 @@ describe('a server that receives TimeoutNow', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, candidateFromTransfer: false });
   });
 
-  // Covers S96, #487
+  // Go: hashicorp/raft#487
   it('rejects AppendEntries from the old leader and remains a candidate', () => {
     const node = newNode();
     receiveTimeoutNow(node);

@@ -65,7 +65,6 @@ function change(node: NodeState, command: Command, id: string, more: object = {}
 }
 
 describe('a configuration change', () => {
-  // Covers S129
   it('appends the entry, binds the future and starts replicating to the new peer, in order', () => {
     const node = stableLeader();
     const out = change(node, Command.AddVoter, 'd');
@@ -104,7 +103,6 @@ describe('a configuration change', () => {
     expect(node).toMatchObject({ commitIndex: 3, configurations: { committedIndex: 3 } });
   });
 
-  // Covers S125
   it('is appended even if it changes nothing', () => {
     const node = stableLeader();
     const out = change(node, Command.RemoveServer, 'z');
@@ -125,7 +123,6 @@ describe('a configuration change', () => {
     expect(out.list).toEqual([{ kind: 'fail', requestID: REQUEST_ID, error }]);
   });
 
-  // Covers S127, S128
   it.each([
     [
       'a stale prevIndex',
@@ -144,7 +141,7 @@ describe('a configuration change', () => {
     expect(node.configurations.latestIndex).toBe(1);
   });
 
-  // Covers S86, #471
+  // Go: hashicorp/raft#471
   it('restarts replication in a new epoch when a peer’s address changes', () => {
     const { log, lines } = recordingLogger();
     const node = stableLeader({ logger: log });
@@ -161,7 +158,6 @@ describe('a configuration change', () => {
     expect(lines.at(-1)).toBe('info: updating peer');
   });
 
-  // Covers S86
   it('keeps replication state when only a peer’s suffrage changes', () => {
     const node = stableLeader();
     const b = peerOf(node, 'b');
@@ -185,7 +181,6 @@ describe('a configuration change', () => {
 });
 
 describe('acceptsConfigurationChange', () => {
-  // Covers S46, S48, S133
   it('waits for a current-term entry and the previous change to commit', () => {
     const { node } = newLeader();
     expect(acceptsConfigurationChange(node)).toBe(false);
@@ -238,7 +233,7 @@ describe('replication to a removed server', () => {
     expect(effectsOfKind(out, 'observe').map(({ data }) => data)).toEqual([observation]);
   });
 
-  // Covers S72, #174, #564
+  // Go: hashicorp/raft#174, hashicorp/raft#564
   it('stops after telling the server that its removal is committed', () => {
     const { node, b, request } = removing();
     completeSend(node, request);
@@ -312,7 +307,6 @@ describe('replication to a removed server', () => {
     expect(peerOf(node, 'b')).toMatchObject({ matchIndex: 0, nextIndex: 5 });
   });
 
-  // Covers S135
   it('prevents a server that knows of its removal from campaigning', () => {
     const node = newNode({ servers: voters('b', 'c') });
     campaign(node);
@@ -328,7 +322,6 @@ describe('a leader that is removed', () => {
     return { node, lines };
   }
 
-  // Covers S134
   it('remains leader until a majority of the others commits its removal', () => {
     const { node } = removed();
     markAppended(node, 3);
@@ -343,7 +336,6 @@ describe('a leader that is removed', () => {
     expect(singleEffect(change(node, Command.AddVoter, 'a'), 'fail').error).toBe(ErrNotLeader);
   });
 
-  // Covers S63
   it('becomes a follower if shutdownOnRemove is false', () => {
     const { node, lines } = removed({ config: { shutdownOnRemove: false } });
     commitWith(node, 'b', 3);
@@ -353,7 +345,6 @@ describe('a leader that is removed', () => {
     expect(lines).toContain('info: removed ourself, transitioning to follower');
   });
 
-  // Covers S63
   it('becomes a follower if it was only demoted', () => {
     const { log, lines } = recordingLogger();
     const node = stableLeader({ logger: log });

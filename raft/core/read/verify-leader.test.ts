@@ -44,7 +44,6 @@ const verify = { kind: 'verify', requestID: 7 } as const;
 const settled = (value: unknown, requestID = 7) => ({ kind: 'settle', requestID, value });
 
 describe('verifyLeader', () => {
-  // Covers S67
   it('sends heartbeats to all voters and resolves once a majority replies', () => {
     const node = idle();
     const out = step(node, verify);
@@ -57,7 +56,7 @@ describe('verifyLeader', () => {
     expect(heartbeatReplied(node, heartbeatTo(out, 'b')).list).toEqual([]);
   });
 
-  // Covers S67, test 35
+  // Go: TestRaft_VerifyLeader_Single
   it('resolves immediately when the leader is the only voter', () => {
     const { node } = newLeader({ servers: voters('a') });
     expect(step(node, verify).list).toEqual([settled(undefined)]);
@@ -70,7 +69,6 @@ describe('verifyLeader', () => {
     expect(step(newNode(), read).list).toEqual([{ kind: 'fail', requestID: 8, error }]);
   });
 
-  // Covers S53, S68
   it('ignores replies to heartbeats sent before the call', () => {
     const node = newNode();
     const { out: greeting } = elect(node);
@@ -81,7 +79,6 @@ describe('verifyLeader', () => {
     expect(heartbeatReplied(node, heartbeatTo(next, 'b')).list).toEqual([settled(undefined)]);
   });
 
-  // Covers S67
   it('does not count non-voters', () => {
     const others = [server('b'), server('c'), server('n', ServerSuffrage.Nonvoter)];
     const node = idle(new Configuration([server('a'), ...others]));
@@ -144,7 +141,6 @@ describe('verifyLeader', () => {
     expect(effectsOfKind(out, 'settle')).toEqual([settled(undefined)]);
   });
 
-  // Covers S67
   it('fails when leadership is lost', () => {
     const node = idle();
     const out = step(node, verify);

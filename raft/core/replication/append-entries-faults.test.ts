@@ -68,7 +68,6 @@ describe('entries that conflict with committed ones', () => {
 describe('a malformed AppendEntries', () => {
   const legacy: Log = { ...entry(6, 3), type: LogType.LogAddPeerDeprecated, data: utf8('x') };
 
-  // Covers S108
   it.each<[string, Log[], RegExp]>([
     [
       'with a gap',

@@ -51,7 +51,6 @@ function request(fields: Parameters<typeof appendRequestFrom>[1]): AppendEntries
 }
 
 describe('AppendEntries term handling', () => {
-  // Covers S102
   it('rejects a stale term and keeps the current leader', () => {
     const node = follower();
     const out = receive(node, appendRequestFrom('c', { term: 2, entries: entries(1, 1) }), 50);
@@ -61,7 +60,6 @@ describe('AppendEntries term handling', () => {
     expect(node.lastContactMs).toBeUndefined();
   });
 
-  // Covers S101, S102, S110
   it('persists a newer term before appending or replying', () => {
     const node = follower();
     const added = entries(6, 4);
@@ -78,7 +76,6 @@ describe('AppendEntries term handling', () => {
     ]);
   });
 
-  // Covers S102
   it('makes a candidate in the same term step down without a write', () => {
     const node = newNode({ config: { preVote: false } });
     campaign(node);
@@ -107,7 +104,6 @@ describe('AppendEntries term handling', () => {
 });
 
 describe('AppendEntries sender', () => {
-  // Covers S103
   it('falls back to the legacy leader field when the header is empty', () => {
     const node = newNode();
     receive(node, new AppendEntriesRequest({ term: 1, leader: utf8('old:1') }));
@@ -131,7 +127,6 @@ describe('AppendEntries sender', () => {
 describe('AppendEntries consistency check', () => {
   const snapshot = { index: 3, term: 2 };
 
-  // Covers S27, S104, S105
   it.each([
     ['accepts previous index 0', 0, 0, true],
     ['accepts a matching entry in the middle of the log', 4, 2, true],
@@ -148,7 +143,6 @@ describe('AppendEntries consistency check', () => {
     expect(node.lastContactMs).toBe(success ? 80 : undefined);
   });
 
-  // Covers S104
   it.each([
     ['accepts an index covered by the snapshot', [2, 2], 4, 1, 1, true],
     ['accepts the snapshot index with an empty log', [], 1, 3, 2, true],
@@ -164,7 +158,6 @@ describe('AppendEntries consistency check', () => {
     expect(reply).toMatchObject({ success, lastLog: log.length === 0 ? 3 : 5 });
   });
 
-  // Covers S104
   it('logs a mismatched or missing previous entry', () => {
     const { log, lines } = recordingLogger();
     const node = follower({ logger: log });
@@ -180,7 +173,6 @@ describe('AppendEntries consistency check', () => {
 describe('AppendEntries log updates', () => {
   const all = [1, 1, 2, 2, 2];
 
-  // Covers S106
   it.each<[string, Parameters<typeof appendRequestFrom>[1], number[], object[]]>([
     [
       'appends new entries',
@@ -262,7 +254,6 @@ describe('AppendEntries log updates', () => {
     expect(kindsOf(out)).toEqual(['replaceTail', 'awaitDurable', 'reply']);
   });
 
-  // Covers S106
   it('logs a warning on truncation', () => {
     const { log, lines } = recordingLogger();
     receive(
@@ -276,7 +267,6 @@ describe('AppendEntries log updates', () => {
 describe('AppendEntries with a configuration entry', () => {
   const four = voters('a', 'b', 'c', 'd');
 
-  // Covers S108, S109
   it('activates the configuration on append and commits it with its entry', () => {
     const node = follower();
     const fields = { prevLogEntry: 5, prevLogTerm: 2, entries: [configurationEntry(6, 3, four)] };
@@ -286,7 +276,6 @@ describe('AppendEntries with a configuration entry', () => {
     expect(node.configurations).toMatchObject({ committedIndex: 6, committed: four });
   });
 
-  // Covers S106
   it('reverts the configuration when its entry is truncated', () => {
     const node = follower();
     const fields = { prevLogEntry: 5, prevLogTerm: 2, entries: [configurationEntry(6, 3, four)] };
@@ -309,7 +298,6 @@ describe('AppendEntries with a configuration entry', () => {
 });
 
 describe('AppendEntries commit index', () => {
-  // Covers S109
   it.each([
     [
       'advances to the leader’s commit index',
@@ -336,7 +324,6 @@ describe('AppendEntries commit index', () => {
     expect(applied).toEqual(commitIndex > 2 ? [{ kind: 'apply', upTo: commitIndex }] : []);
   });
 
-  // Covers S110
   it('applies entries only after they are durable', () => {
     const fields = {
       prevLogEntry: 5,

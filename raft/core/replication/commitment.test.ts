@@ -12,7 +12,7 @@ function matches(commitment: Commitment, indexes: Readonly<Record<string, number
 const five = voters('s1', 's2', 's3', 's4', 's5');
 
 describe('Commitment', () => {
-  // Covers S62, test 88
+  // Go: TestCommitment_setVoters
   it('preserves remaining voters’ match indexes across a configuration change', () => {
     const commitment = new Commitment(voters('a', 'b', 'c'), 0);
     expect(matches(commitment, { a: 10, b: 20, c: 30 })).toEqual([false, true, true]);
@@ -35,7 +35,7 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(5);
   });
 
-  // Covers S62, test 89
+  // Go: TestCommitment_match_max
   it('never decreases a match index', () => {
     const commitment = new Commitment(five, 4);
     matches(commitment, { s1: 8, s2: 8 });
@@ -45,7 +45,7 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(8);
   });
 
-  // Covers S62, test 90
+  // Go: TestCommitment_match_nonVoting
   it('counts only voters', () => {
     const servers = [...five.servers, server('n', ServerSuffrage.Nonvoter)];
     const commitment = new Commitment(new Configuration(servers), 4);
@@ -59,7 +59,7 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(8);
   });
 
-  // Covers S62, test 91
+  // Go: TestCommitment_recalculate
   it('commits the highest index stored on a majority', () => {
     const commitment = new Commitment(five, 0);
     matches(commitment, { s1: 30, s2: 20 });
@@ -77,7 +77,7 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(23);
   });
 
-  // Covers S62, test 92
+  // Go: TestCommitment_recalculate_startIndex
   it('commits nothing until a current-term entry reaches a majority', () => {
     const commitment = new Commitment(five, 4);
     matches(commitment, { s1: 3, s2: 3, s3: 3 });
@@ -86,7 +86,7 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(4);
   });
 
-  // Covers S62, test 93
+  // Go: TestCommitment_noVoterSanity
   it('commits nothing without voters', () => {
     const commitment = new Commitment(new Configuration(), 4);
     expect(commitment.match('s1', 10)).toBe(false);
@@ -99,7 +99,7 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(10);
   });
 
-  // Covers S62, test 94
+  // Go: TestCommitment_singleVoter
   it('commits immediately with a single voter', () => {
     const commitment = new Commitment(voters('s1'), 4);
     expect(commitment.match('s1', 10)).toBe(true);

@@ -61,7 +61,6 @@ function fail({ node, peer, sent }: HeartbeatFixture): Effects {
 }
 
 describe('heartbeats', () => {
-  // Covers S80
   it('sends one immediately after election, with no entries or commit index, §5.2', () => {
     const { sent } = heartbeatInFlight();
     expect(sent.request).toMatchObject({
@@ -76,7 +75,6 @@ describe('heartbeats', () => {
     expect(isHeartbeat(sent.request)).toBe(true);
   });
 
-  // Covers S80
   it('schedules the next a tenth of the heartbeat timeout after the reply', () => {
     const b = heartbeatInFlight();
     const out = heartbeatReplied(b.node, b.sent, {}, 30);
@@ -87,7 +85,6 @@ describe('heartbeats', () => {
     expect(next).toMatchObject({ peer: b.peer, round: 5 });
   });
 
-  // Covers S5
   it('coalesces heartbeats that become due while one is in flight', () => {
     const b = heartbeatInFlight();
     expect([...fire(b).list, ...fire(b).list]).toEqual([]);
@@ -99,7 +96,6 @@ describe('heartbeats', () => {
     ).toHaveLength(1);
   });
 
-  // Covers S52
   it('counts a rejection as contact but not as leadership confirmation', () => {
     const b = heartbeatInFlight();
     const out = heartbeatReplied(b.node, b.sent, { success: false }, 30);
@@ -114,7 +110,6 @@ describe('heartbeats', () => {
     expect(b.peer.lastContactMs).toBe(50);
   });
 
-  // Covers S81
   it('steps down via the main loop when a reply has a newer term', () => {
     const b = heartbeatInFlight();
     const out = heartbeatReplied(b.node, b.sent, { term: 8, success: false });
@@ -130,7 +125,6 @@ describe('heartbeats', () => {
 });
 
 describe('heartbeat failures', () => {
-  // Covers S80
   it('reports each failure and backs off up to half the heartbeat timeout', () => {
     const b = heartbeatInFlight();
     const pauses: string[] = [];
@@ -150,7 +144,6 @@ describe('heartbeat failures', () => {
     expect(b.lines.at(-1)).toBe('error: failed to heartbeat to');
   });
 
-  // Covers S80
   it('reports recovery once', () => {
     const b = heartbeatInFlight();
     fail(b);

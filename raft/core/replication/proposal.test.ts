@@ -23,7 +23,6 @@ import { Effects } from '../effect.ts';
 import { stepMain } from '../step.ts';
 
 describe('a proposal', () => {
-  // Covers S57, S58
   it('is assigned the next index, the leader’s term and the batch timestamp', () => {
     const { node, leadership } = newLeader({ servers: voters('a') });
     const barrier = { type: LogType.LogBarrier, data: null, extensions: utf8('x') };
@@ -45,7 +44,6 @@ describe('a proposal', () => {
     expect(node.terms.lastIndex).toBe(4);
   });
 
-  // Covers S59
   it('is replicated in parallel with the leader’s disk write', () => {
     const { node } = newLeader();
     const b = peerOf(node, 'b');
@@ -57,7 +55,6 @@ describe('a proposal', () => {
     expect(node.commitIndex).toBe(0);
   });
 
-  // Covers S59
   it('is committed by a single voter once it is durable', () => {
     const { node, leadership } = newLeader({ servers: voters('a') });
     step(node, { kind: 'propose', proposals: [command] });
@@ -74,7 +71,7 @@ describe('a proposal', () => {
   });
 });
 
-// Covers S58, #695
+// Go: hashicorp/raft#695
 it('stamps entries with the term in which the leader was elected', () => {
   const { node, leadership } = newLeader();
   node.currentTerm = 9;
@@ -82,7 +79,7 @@ it('stamps entries with the term in which the leader was elected', () => {
   expect(singleEffect(out, 'startAppend').entries[0]?.term).toBe(leadership.term);
 });
 
-// Covers S58, #695
+// Go: hashicorp/raft#695
 it('rejects a proposal that follows a heartbeat with a higher term', () => {
   const { node } = newLeader();
   const request = new AppendEntriesRequest({ rpcHeader: headerOf('b'), term: 9 });

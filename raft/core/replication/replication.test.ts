@@ -54,14 +54,12 @@ function pipelining(options: Parameters<typeof newNode>[0] = {}) {
 }
 
 describe('replication in probe state', () => {
-  // Covers S76
   it('sends one request at a time', () => {
     const { node, peer } = leader();
     expect(peer).toMatchObject({ state: 'probe', inFlight: 1, nextIndex: 2, sendIndex: 3 });
     expect(effectsOfKind(propose(node), 'sendAppend')).toEqual([]);
   });
 
-  // Covers S76, S82
   it('switches to pipelining after a successful reply', () => {
     const { node, peer, first } = leader();
     const out = appendReplied(node, first, {}, 20);
@@ -75,7 +73,6 @@ describe('replication in probe state', () => {
     expect(two).toMatchObject({ prevIndex: 3, first: 4, last: 4, pipelined: true });
   });
 
-  // Covers S56, S77
   it('limits each request to maxAppendEntries', () => {
     const { node, peer, first } = leader({ log: [1, 1, 1, 1, 1, 1, 1, 1] });
     const out = appendReplied(node, first, { success: false, lastLog: 0, noRetryBackoff: true });
@@ -102,7 +99,6 @@ describe('replication in probe state', () => {
 describe('replication after a rejection', () => {
   const long = { log: [1, 1, 1, 1, 1, 1] };
 
-  // Covers S75
   it.each([
     ['from one entry earlier if the follower’s log is longer', 9, 6],
     ['from the end of the follower’s log if it is shorter', 3, 4],
@@ -115,7 +111,6 @@ describe('replication after a rejection', () => {
     expect(lines).toEqual(['warn: appendEntries rejected, sending older logs']);
   });
 
-  // Covers S75
   it('backs off unless noRetryBackoff is set', () => {
     const { node, peer, first } = leader(long);
     const out = appendReplied(node, first, { success: false, lastLog: 3 });
@@ -124,7 +119,6 @@ describe('replication after a rejection', () => {
     expect(peer).toMatchObject({ backingOff: true, failures: 1, nextIndex: 4 });
   });
 
-  // Covers S75
   it('never lowers the next index below 1', () => {
     const { node, peer, first } = leader({ log: [1] });
     const again = requestTo(
@@ -137,7 +131,6 @@ describe('replication after a rejection', () => {
     expect(requestTo(out, peer)).toMatchObject({ prevIndex: 0, first: 1 });
   });
 
-  // Covers S82
   it('stops pipelining and ignores the other in-flight replies', () => {
     const { node, peer } = pipelining();
     const one = requestTo(propose(node), peer);
@@ -153,7 +146,6 @@ describe('replication after a rejection', () => {
 });
 
 describe('an AppendEntries reply with a newer term', () => {
-  // Covers S74
   it('makes the leader step down via the main loop, even if the reply is stale', () => {
     for (const stale of [{}, { epoch: -1 }]) {
       const { node, leadership, first } = leader();
@@ -180,7 +172,6 @@ describe('replication to an unreachable peer', () => {
     return requestTo(stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'retry' }), peer);
   }
 
-  // Covers S52, S73
   it('retries with exponential backoff capped at about ten seconds', () => {
     const { node, peer, first } = leader();
     const pauses: string[] = [];
@@ -198,7 +189,6 @@ describe('replication to an unreachable peer', () => {
     expect(peer).toMatchObject({ failures: 0, state: 'pipeline', matchIndex: 2 });
   });
 
-  // Covers S73
   it('sends no entries during backoff', () => {
     const { node, peer, first } = leader();
     failing(node, first);
@@ -209,7 +199,6 @@ describe('replication to an unreachable peer', () => {
     expect(stepPeerLoop(node, commit).list).toEqual([]);
   });
 
-  // Covers S82
   it('resumes after the last acknowledged entry when the pipeline fails', () => {
     const { node, peer } = pipelining();
     const one = requestTo(propose(node), peer);
@@ -261,7 +250,6 @@ describe('replication flow control', () => {
     expect(effectsOfKind(propose(node), 'sendAppend').filter((e) => e.peer === peer)).toEqual([]);
   });
 
-  // Covers S84
   it('sends one request at a time if the transport cannot pipeline', () => {
     const { node, peer } = pipelining();
     stepPeerLoop(node, { kind: 'pipelineUnsupported', peer });
@@ -284,7 +272,6 @@ describe('replication to a caught-up peer', () => {
     expect(requestTo(out, peer)).toMatchObject({ first: 3, last: 2, commitIndex: 2 });
   });
 
-  // Covers S71
   it('sends the commit index in an empty request when the commit timer fires', () => {
     const { node, peer } = pipelining();
     node.commitIndex = 2;
@@ -321,7 +308,6 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     return stepPeerLoop(node, { ...input, sentAtMs: 33, receivedAtMs: 33, outcome: { reply } });
   }
 
-  // Covers S79
   it('sends the snapshot and pauses log replication', () => {
     const { node, leadership, peer, effect } = snapshotting();
     expect(effect).toMatchObject({ peer, epoch: 2, round: leadership.round });
@@ -331,7 +317,6 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     expect(stepPeerLoop(node, fire).list).toEqual([]);
   });
 
-  // Covers S77, S79
   it('continues with the entries after the snapshot', () => {
     const { node, peer, effect } = snapshotting();
     const out = replied(node, effect, {});
@@ -347,7 +332,6 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     expect(replied(node, { ...effect, epoch: 1 }, {}).list).toEqual([]);
   });
 
-  // Covers S79
   it('backs off and resends a rejected snapshot', () => {
     const { node, peer, effect } = snapshotting();
     const out = replied(node, effect, { success: false });
@@ -356,7 +340,6 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     expect(kindsOf(stepPeerLoop(node, retry))).toEqual(['sendSnapshot']);
   });
 
-  // Covers S79
   it('backs off when the snapshot RPC fails', () => {
     const { node, peer, effect, lines } = snapshotting();
     const { epoch, round } = effect;
@@ -376,7 +359,6 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     ]);
   });
 
-  // Covers S77
   it('falls back to a snapshot if entries are compacted just before sending', () => {
     const { node, peer, first } = leader();
     const gone = { kind: 'entriesUnavailable', peer, epoch: first.epoch } as const;
@@ -403,7 +385,6 @@ describe('advancing the commit index', () => {
     expect(node.commitIndex).toBe(0);
   });
 
-  // Covers S87
   it('counts a reply to an empty request only up to its previous entry', () => {
     const { node, leadership, peer, first } = leader();
     stepPeerLoop(node, { kind: 'appended', leadership, index: 2 });

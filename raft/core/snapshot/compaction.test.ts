@@ -27,7 +27,6 @@ function taken(on: NodeState, index: number, term: number, durableIndex = 10) {
 }
 
 describe('log compaction after a local snapshot', () => {
-  // Covers S148
   it('deletes the entries that the snapshot covers', () => {
     const { log, lines } = recordingLogger();
     const on = node({ logger: log });
@@ -37,7 +36,6 @@ describe('log compaction after a local snapshot', () => {
     expect(lines).toEqual(['info: compacting logs']);
   });
 
-  // Covers S148
   it('keeps trailingLogs entries for slow followers', () => {
     const on = node();
     expect(taken(on, 10, 2).list).toEqual([{ kind: 'compactLog', upTo: 8 }]);
@@ -48,7 +46,6 @@ describe('log compaction after a local snapshot', () => {
     expect(taken(node(), 10, 2, 7).list).toEqual([{ kind: 'compactLog', upTo: 5 }]);
   });
 
-  // Covers S148
   it('deletes the whole log when trailingLogs is 0', () => {
     const on = node({ config: { trailingLogs: 0 } });
     expect(taken(on, 10, 2).list).toEqual([{ kind: 'compactLog', upTo: 10 }]);
@@ -56,7 +53,6 @@ describe('log compaction after a local snapshot', () => {
     expect(taken(on, 10, 2).list).toEqual([]);
   });
 
-  // Covers S148
   it('deletes nothing when the log is shorter than trailingLogs', () => {
     const { log, lines } = recordingLogger();
     const on = node({ logger: log, config: { trailingLogs: 100 } });
@@ -128,7 +124,7 @@ describe('log compaction after a local snapshot', () => {
     });
   });
 
-  // Covers #248
+  // Go: hashicorp/raft#248
   it('ignores a snapshot that finishes after a newer one was installed', () => {
     const on = node({ log: [2, 2], first: 9, snapshot: { index: 8, term: 2 } });
     expect(taken(on, 6, 2).list).toEqual([]);

@@ -55,7 +55,6 @@ function complete(node: NodeState, ms = 0): Effects {
 const yes = { success: true, term: 3 };
 
 describe('InstallSnapshot handler', () => {
-  // Covers S27, S120, S149
   it('restores the snapshot, discards the log and then replies', () => {
     const { log, lines } = recordingLogger();
     const node = follower({ logger: log });
@@ -107,7 +106,7 @@ describe('InstallSnapshot handler', () => {
     expect(node.terms.firstIndex).toBe(1);
   });
 
-  // Covers S122, #697
+  // Go: hashicorp/raft#697
   it('discards the log if it conflicts with the snapshot’s last entry', () => {
     const node = follower();
     install(node, { lastLogIndex: 4, lastLogTerm: 3 });
@@ -154,7 +153,6 @@ describe('InstallSnapshot handler', () => {
 });
 
 describe('InstallSnapshot term handling', () => {
-  // Covers S120
   it('rejects a stale term', () => {
     const { log, lines } = recordingLogger();
     const node = follower({ logger: log });
@@ -163,7 +161,6 @@ describe('InstallSnapshot term handling', () => {
     expect(lines[0]).toMatch(/ignoring installSnapshot request with older term than current term/);
   });
 
-  // Covers S120
   it('persists a newer term and follows the sender before receiving data', () => {
     const node = follower();
     const out = install(node, { term: 5, rpcHeader: headerOf('c') });
@@ -190,7 +187,6 @@ describe('InstallSnapshot term handling', () => {
 });
 
 describe('InstallSnapshot validation', () => {
-  // Covers S120, S151
   it('decodes legacy peers for snapshot version 0', () => {
     const node = follower();
     const peers = encodePeers(two, node.self);
@@ -204,7 +200,7 @@ describe('InstallSnapshot validation', () => {
     expect(node.leaderAddress).toBe('b:1');
   });
 
-  // Covers S120, test 76
+  // Go: TestRaft_InstallSnapshot_InvalidPeers
   it.each([
     ['with an unknown version', { snapshotVersion: 2 }, 'unsupported snapshot version 2'],
     ['with a negative version', { snapshotVersion: -1 }, 'unsupported snapshot version -1'],

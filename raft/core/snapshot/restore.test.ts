@@ -80,7 +80,6 @@ function acknowledgeHeartbeats(node: NodeState, out: Effects): unknown[] {
 }
 
 describe('a user restore', () => {
-  // Covers S153
   it('copies and restores the snapshot, then appends a no-op after the skipped index', () => {
     const node = leader();
     const copy = singleEffect(restore(node), 'writeRestore');
@@ -98,14 +97,12 @@ describe('a user restore', () => {
     expect(node.terms.runs).toEqual([{ first: 52, last: 52, term: 2 }]);
   });
 
-  // Covers S153
   it('uses the next log index if the snapshot’s index is lower', () => {
     const node = leader();
     const copy = singleEffect(restore(node, { ...META, index: 1 }), 'writeRestore');
     expect(copy.index).toBe(3);
   });
 
-  // Covers S154
   it('commits only when the following no-op commits', () => {
     const node = leader();
     complete(node);
@@ -117,7 +114,6 @@ describe('a user restore', () => {
     expect(singleEffect(out, 'apply').upTo).toBe(52);
   });
 
-  // Covers S154
   it('sends the snapshot to every follower', () => {
     const node = leader();
     for (const peer of leadershipOf(node).peers.values()) peer.sending = false;
@@ -156,7 +152,6 @@ describe('while a user snapshot is being copied', () => {
     expect(kindsOf(written(node))).toEqual(['storeRestore']);
   });
 
-  // Covers S153
   it('rejects a second restore', () => {
     const node = leader();
     restore(node);
@@ -174,7 +169,6 @@ describe('while a user snapshot is being copied', () => {
     expect(leadershipOf(node).restore?.requestID).toBe(8);
   });
 
-  // Covers S153
   it('leaves state unchanged if the copy fails', () => {
     const node = leader();
     restore(node);
@@ -257,13 +251,11 @@ describe('a follower with an interrupted restore at entry 51 of term 2', () => {
 });
 
 describe('user restore errors', () => {
-  // Covers S152
   it('fails on a non-leader', () => {
     const node = newNode();
     expect(singleEffect(restore(node), 'fail').error).toBe(ErrNotLeader);
   });
 
-  // Covers S60
   it('fails during a leadership transfer', () => {
     const node = leader();
     step(node, { kind: 'transfer', target: null, requestID: 1 });
@@ -281,13 +273,11 @@ describe('user restore errors', () => {
     expect(leadershipOf(node).restore).toBeNull();
   });
 
-  // Covers S153
   it.each([-1, 2])('fails for unsupported snapshot version %i', (version) => {
     const { error } = singleEffect(restore(leader(), { ...META, version }), 'fail');
     expect(error.message).toBe(`unsupported snapshot version ${version}`);
   });
 
-  // Covers S153
   it('fails while a configuration change is uncommitted', () => {
     const node = leader();
     const change = { serverID: 'd', serverAddress: 'd:1', prevIndex: 0, unchecked: true };
@@ -300,7 +290,6 @@ describe('user restore errors', () => {
     );
   });
 
-  // Covers S153
   it('fails without aborting in-flight entries if the snapshot cannot be stored', () => {
     const node = leader();
     restore(node);

@@ -68,7 +68,6 @@ describe('FsmLoop.applyUpTo', () => {
     expect(() => loop.applyUpTo(5)).toThrow('expected an index above 5, got 5');
   });
 
-  // Covers S1
   it('calls an async FSM in order, one entry at a time', async () => {
     const { loop, fsm } = listSetUp({ count: 10, maxBatch: 4 });
     const gate = new Gate();
@@ -97,7 +96,6 @@ describe('FsmLoop.applyUpTo', () => {
     expect(fsm.indexes).toEqual(upTo(10));
   });
 
-  // Covers S65, S137
   it('passes only commands to the FSM, but settles all futures', async () => {
     const noop = { ...logOf(1, 1), type: LogType.LogNoop };
     const barrier = { ...logOf(3, 1), type: LogType.LogBarrier };
@@ -113,7 +111,6 @@ describe('FsmLoop.applyUpTo', () => {
     expect(fsm.indexes).toEqual([4]);
   });
 
-  // Covers S136
   it('passes configurations to storeConfiguration in log order, with their index', async () => {
     const logs = [logOf(1, 1), configurationEntry(2, 1, voters('a', 'b')), logOf(3, 1)];
     const calls: string[] = [];
@@ -145,7 +142,6 @@ describe('FsmLoop with a batching FSM', () => {
     return { fsm, batches };
   }
 
-  // Covers S138
   it('batches commands and configurations, up to maxAppendEntries at a time', async () => {
     const logs = [
       { ...logOf(1, 1), type: LogType.LogNoop },
@@ -171,7 +167,6 @@ describe('FsmLoop with a batching FSM', () => {
     expect([change, third, fifth, sixth]).toEqual([undefined, 'r3', 'r5', 'r6']);
   });
 
-  // Covers S136
   it('passes configurations to applyBatch instead of storeConfiguration', async () => {
     const { fsm, batches } = batching((some) => some.map(() => undefined));
     const calls: number[] = [];
@@ -192,7 +187,6 @@ describe('FsmLoop with a batching FSM', () => {
     expect(batches).toEqual([upTo(5), [6, 7, 8, 9, 10]]);
   });
 
-  // Covers S138
   it('stops the node if applyBatch returns the wrong number of responses', async () => {
     const { fsm } = batching(() => [1]);
     const { loop, fatal } = setUp({ fsm, count: 3 });
@@ -227,7 +221,6 @@ describe('FsmLoop failures', () => {
     await expect(loop.untilFinished(5)).rejects.toThrow('no');
   });
 
-  // Covers S65
   it('stops the node instead of skipping an entry missing from the store', async () => {
     const { loop, fatal, fsm } = listSetUp({ count: 5 });
     loop.applyUpTo(7);
@@ -238,7 +231,6 @@ describe('FsmLoop failures', () => {
 });
 
 describe('FsmLoop with an unknown entry type', () => {
-  // Covers S65
   it.each([6, 200, -1])('stops the node instead of skipping an entry of type %d', async (type) => {
     const unknownEntry = Object.assign(logOf(2, 1), { type });
     const { loop, fsm, fatal, inFlight } = listSetUp({ logs: [logOf(1, 1), unknownEntry] });
@@ -253,7 +245,6 @@ describe('FsmLoop with an unknown entry type', () => {
 });
 
 describe('FsmLoop backpressure', () => {
-  // Covers S2, S65
   it('blocks the main loop while more than 128 batches are queued', async () => {
     const { loop, fsm } = listSetUp({ count: 200, maxBatch: 1 });
     const gate = new Gate();

@@ -60,7 +60,6 @@ function replacing(index: number, term: number, opened: OpenSnapshot): Replaceme
 }
 
 describe('FsmLoop.takeSnapshot', () => {
-  // Covers S139
   it('captures the state between batches, with its last index and term', async () => {
     const logs = [logOf(1, 1), logOf(2, 3), { ...logOf(3, 3), type: LogType.LogNoop }];
     const { loop, fsm } = setUp({ logs });
@@ -78,7 +77,6 @@ describe('FsmLoop.takeSnapshot', () => {
   const storing = { storeConfiguration: () => {} };
   const batching = { applyBatch: (logs: readonly Log[]) => logs.map(() => undefined) };
 
-  // Covers S137, S138, S139
   it.each<[string, Log, object, number]>([
     ['excludes a no-op for a basic FSM', noop, {}, 1],
     ['includes a barrier for a basic FSM', barrier, {}, 2],
@@ -94,7 +92,6 @@ describe('FsmLoop.takeSnapshot', () => {
     expect((await loop.takeSnapshot()).index).toBe(index);
   });
 
-  // Covers S140
   it('waits for the current batch to finish', async () => {
     const { loop, fsm } = setUp({ count: 8, maxBatch: 4 });
     const gate = new Gate();
@@ -106,7 +103,6 @@ describe('FsmLoop.takeSnapshot', () => {
     expect((await taken).index).toBe(4);
   });
 
-  // Covers S15
   it('rejects if nothing has been applied since startup', async () => {
     await expect(setUp({ appliedIndex: 7 }).loop.takeSnapshot()).rejects.toBe(
       ErrNothingNewToSnapshot,
@@ -128,7 +124,6 @@ describe('FsmLoop.takeSnapshot', () => {
 });
 
 describe('FsmLoop.restore', () => {
-  // Covers S140, S141
   it('waits for earlier entries, and replaces the state', async () => {
     const { loop, fsm } = setUp({ count: 4 });
     const gate = new Gate();
@@ -168,7 +163,6 @@ describe('FsmLoop.restore', () => {
     expect(fsm.indexes).toEqual([10]);
   });
 
-  // Covers S141
   it('closes the reader and reports the snapshot ID on failure', async () => {
     const { loop, fsm } = setUp();
     const opened = snapshotOf([]);

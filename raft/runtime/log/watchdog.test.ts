@@ -179,7 +179,7 @@ describe('Watchdog with a saturated thread pool', () => {
 });
 
 describe('a hung disk read', () => {
-  // Covers #503
+  // Go: hashicorp/raft#503
   it.each([
     ['the FSM needs an entry', 1],
     ['a follower needs an entry', 3],

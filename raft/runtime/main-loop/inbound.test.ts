@@ -65,7 +65,6 @@ function setUp() {
 }
 
 describe('heartbeat fast path', () => {
-  // Covers S100
   it('responds to the known leader immediately, bypassing the main loop', () => {
     const { node, send, posted } = setUp();
     const success = { term: TERM, success: true, lastLog: node.terms.lastIndex };
@@ -90,7 +89,7 @@ describe('heartbeat fast path', () => {
     expect(posted).toEqual([]);
   });
 
-  // Covers S100, #695
+  // Go: hashicorp/raft#695
   it.each([
     ['from a newer term', heartbeat('b', { term: TERM + 1 })],
     ['from an older term', heartbeat('b', { term: TERM - 1 })],
@@ -105,7 +104,7 @@ describe('heartbeat fast path', () => {
     expect([posted, node.lastContactMs]).toEqual([['appendEntries'], undefined]);
   });
 
-  // Covers S100, #695
+  // Go: hashicorp/raft#695
   it.each([
     ['a leader', { role: RaftState.Leader }],
     ['a candidate', { role: RaftState.Candidate }],
@@ -129,7 +128,7 @@ describe('heartbeat fast path', () => {
 });
 
 describe('Inbound', () => {
-  // Covers S97, test 50
+  // Go: TestRaft_ProtocolVersion_RejectRPC
   it.each([
     [4, false],
     [3, true],
@@ -145,7 +144,6 @@ describe('Inbound', () => {
     expect(posted).toEqual(isAccepted ? ['requestVote'] : []);
   });
 
-  // Covers S98
   it('responds with an error to an unknown request type', () => {
     const { inbound, node, posted } = setUp();
     const lines: string[] = [];
@@ -209,7 +207,6 @@ describe('inbound RPCs on a running node', () => {
     return responses;
   }
 
-  // Covers S4, S115
   it('grants a vote only after persisting it', async () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
@@ -234,7 +231,6 @@ describe('inbound RPCs on a running node', () => {
     await node.cluster.close();
   });
 
-  // Covers S100, S110
   it('acknowledges entries, including duplicates, only once they are durable', async () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
@@ -336,7 +332,6 @@ describe('inbound RPCs on a running node', () => {
     await node.cluster.close();
   });
 
-  // Covers S2
   it('applies backpressure when 1,024 requests are waiting for the disk', async () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
@@ -375,7 +370,7 @@ describe('inbound RPCs on a running node', () => {
     await node.cluster.close();
   });
 
-  // Covers S119, #212
+  // Go: hashicorp/raft#212
   it('releases the stream of a rejected snapshot', async () => {
     const node = await startSingleNode();
     const rpcHeader = headerOf('c');

@@ -22,7 +22,6 @@ async function cluster(count: number, options: TestNodeOptions = {}, seed = 1) {
 }
 
 describe('linearizable reads', () => {
-  // Covers S67
   it('verifies a leader that can reach a quorum', async () => {
     for (const count of [1, 3]) {
       const { nodes, time, raft, others } = await cluster(count);
@@ -33,7 +32,6 @@ describe('linearizable reads', () => {
     }
   });
 
-  // Covers S69
   it('fails verification and reads on a partitioned leader', async () => {
     const { nodes, time, leader, raft } = await cluster(3);
     nodes.isolate(leader);

@@ -41,7 +41,6 @@ async function startBlockedLeader() {
 }
 
 describe('group commit', () => {
-  // Covers S56
   it('batches all proposals from one event loop turn into one write', async () => {
     const { nodes, time, raft, store } = await startSingleLeader();
     store.writes.length = 0;
@@ -64,7 +63,6 @@ describe('group commit', () => {
     await nodes.close();
   });
 
-  // Covers S56
   it('splits proposals that exceed the batch limits', async () => {
     const { nodes, time, raft, leader } = await startSingleLeader();
     for (let i = 0; i < 5000; i += 1) raft.apply(utf8('x'));
@@ -188,7 +186,6 @@ describe('a main loop under heavy RPC load', () => {
     await time.result(raft.shutdown());
   });
 
-  // Covers S3
   it('still responds promptly to local callers', async () => {
     const store = new ExtendedHookedStore();
     const nodes = new TestCluster();

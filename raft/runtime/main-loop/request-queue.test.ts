@@ -125,7 +125,6 @@ describe('RequestQueue', () => {
     expect([queue.dequeue(), queue.dequeue()]).toEqual([a, c]);
   });
 
-  // Covers S2
   it('rejects immediately at 256 MiB, counting 512 extra bytes for each request', () => {
     const byCount = setUp();
     for (let i = 0; i < 262_144; i += 1) byCount.room.enqueue(byCount.request(`${i}`, 0, 512));
@@ -152,7 +151,6 @@ describe('RequestQueue', () => {
     expect(lines).toHaveLength(2);
   });
 
-  // Covers S2
   it('frees the capacity for each cancelled request', () => {
     const { room: queue, refused: rejected, request, cancel } = setUp();
     const requests = Array.from({ length: 65_536 }, (_, i) => request(`${i}`, 0, 4096 - 512));

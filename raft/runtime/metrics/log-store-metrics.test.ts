@@ -10,7 +10,7 @@ import { ErrLogNotFound } from '../../errors.ts';
 import { emitLogStoreMetrics, oldestLog } from './log-store-metrics.ts';
 import { Telemetry } from './telemetry.ts';
 
-// Covers test 97
+// Go: TestOldestLog
 it('returns the oldest entry, or ErrLogNotFound for an empty log', async () => {
   const store = new InmemStore();
   await expect(oldestLog(store)).rejects.toBe(ErrLogNotFound);
@@ -18,7 +18,6 @@ it('returns the oldest entry, or ErrLogNotFound for an empty log', async () => {
   expect((await oldestLog(store)).index).toBe(1234);
 });
 
-// Covers S202
 it('retries if the oldest entry is deleted concurrently', async () => {
   const store = new HookedStore();
   store.inner.storeLogs([logOf(1, 1), logOf(2, 1), logOf(3, 1)]);
@@ -28,7 +27,6 @@ it('retries if the oldest entry is deleted concurrently', async () => {
   expect((await oldestLog(store)).index).toBe(3);
 });
 
-// Covers S202
 it('rejects after failing twice to read the same oldest entry', async () => {
   const store = new HookedStore();
   store.inner.storeLogs([logOf(7, 1)]);
@@ -59,7 +57,7 @@ async function agesOf(
   return reported;
 }
 
-// Covers test 98
+// Go: TestEmitsLogStoreMetrics
 it('reports the age of the first entry every 10 s until it is cancelled', async () => {
   const time = new VirtualTime();
   const store = new HookedStore();
@@ -67,7 +65,6 @@ it('reports the age of the first entry every 10 s until it is cancelled', async 
   expect(await agesOf(store, time, 35_000)).toEqual([10_000, 20_000, 30_000]);
 });
 
-// Covers S202
 it('reports an age of 0 for an empty log, a missing timestamp or a read error', async () => {
   const time = new VirtualTime();
   const store = new HookedStore();

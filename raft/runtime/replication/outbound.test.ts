@@ -29,7 +29,6 @@ describe('a pre-vote whose connection was closed', () => {
   });
 });
 
-// Covers S36
 it('treats an "unexpected command" error as lack of pre-vote support', async () => {
   const [, trans] = newInmemTransport('a:1');
   vi.spyOn(trans, 'requestPreVote').mockRejectedValue(new Error('rpc error: unexpected command'));

@@ -139,7 +139,6 @@ describe('non-pipelined AppendEntries', () => {
     }
   });
 
-  // Covers S77
   it('sends no entries for an empty range', async () => {
     const { senders, sent, effect } = setUp();
     senders.append(effect({ first: 6, last: 5, prevIndex: 5 }));
@@ -182,7 +181,6 @@ describe('stale requests', () => {
 });
 
 describe('unreadable entries', () => {
-  // Covers S77
   it('falls back to a snapshot if the entry was compacted', async () => {
     const { senders, node, kinds, effect } = setUp();
     node.snapshotIndex = 9;
@@ -225,7 +223,6 @@ describe('unreadable entries', () => {
     expect(logged).toHaveBeenCalledOnce();
   });
 
-  // Covers S77
   it('reports a retryable failure if the store throws or rejects', async () => {
     for (const fault of [
       () => Promise.reject(new Error('slow disk')),
@@ -315,7 +312,6 @@ describe('pipelined AppendEntries', () => {
     expect([pipeline.sent, pipeline.isClosed]).toEqual([[], true]);
   });
 
-  // Covers S82
   it('fails in-flight requests when the pipeline closes', async () => {
     const { senders, pipeline, inputs, effect } = setUp();
     senders.append(effect({ pipelined: true }));
@@ -359,7 +355,6 @@ describe('pipelined AppendEntries', () => {
     expect(kinds()).toEqual(['appendSent', 'senderReady']);
   });
 
-  // Covers S84
   it('falls back to single requests if the transport does not support pipelining', async () => {
     const { senders, trans, sent, kinds, effect } = setUp();
     trans.appendEntriesPipeline = () => Promise.reject(ErrPipelineReplicationNotSupported);
@@ -369,7 +364,6 @@ describe('pipelined AppendEntries', () => {
     expect(sent).toHaveLength(1);
   });
 
-  // Covers S84
   it('reports a retryable failure if the pipeline cannot be opened', async () => {
     const { senders, trans, inputs, effect } = setUp();
     trans.appendEntriesPipeline = () => {

@@ -35,7 +35,6 @@ it.each([
   await expect(restored).rejects.toThrow(`failed to restore snapshot a: ${cause}`);
 });
 
-// Covers S142
 it('exposes the byte count and the underlying stream to the FSM', async () => {
   const reader = chunks();
   const counts: number[] = [];

@@ -73,7 +73,6 @@ async function read(reader: AsyncIterable<Uint8Array>): Promise<string> {
 }
 
 describe('SnapshotLoop.take', () => {
-  // Covers S145, S150, S151
   it('stores and reports a snapshot, which can be opened only once', async () => {
     const { loop, snaps, taken, fsm } = setUp();
     const future = loop.take();
@@ -108,7 +107,6 @@ describe('SnapshotLoop.take', () => {
     expect(await loop.take().error()).toBeNull();
   });
 
-  // Covers S145
   it('fails until the committed configuration has been applied', async () => {
     const { loop, state, snaps, fsm } = setUp();
     state.configurationIndex = 11;
@@ -120,7 +118,6 @@ describe('SnapshotLoop.take', () => {
     expect([snaps.list(), fsm.released]).toEqual([[], 1]);
   });
 
-  // Covers S140, S145
   it('cancels the sink and releases the snapshot if persist fails', async () => {
     const { loop, fsm, snaps, taken } = setUp();
     fsm.onPersist = () => Promise.reject(new Error('disk is full'));
@@ -176,7 +173,6 @@ describe('SnapshotLoop.take', () => {
     expect([snaps.list(), taken]).toEqual([[], []]);
   });
 
-  // Covers S145
   it.each([
     ['create', 'failed to create snapshot: no'],
     ['close', 'failed to close snapshot: no'],

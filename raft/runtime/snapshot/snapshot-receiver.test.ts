@@ -110,7 +110,6 @@ function setUp() {
 }
 
 describe('SnapshotReceiver.receive', () => {
-  // Covers S120
   it('copies the snapshot to the sink and closes it', async () => {
     const { sink, receiver, receive } = setUp();
     receiver.registerStream(1, chunks(5).reader);
@@ -126,7 +125,7 @@ describe('SnapshotReceiver.receive', () => {
     expect(context.entries.isInMemory(1)).toBe(true);
   });
 
-  // Covers #651
+  // Go: hashicorp/raft#651
   it.each([
     ['too long', 40],
     ['declared empty but has data', 0],
@@ -142,7 +141,6 @@ describe('SnapshotReceiver.receive', () => {
     expect([sink.written, sink.calls]).toEqual([size, ['cancel']]);
   });
 
-  // Covers S120
   it.each([['too short', 60]])('discards a snapshot that is %s', async (_, size) => {
     const { sink, receiver, receive, lines } = setUp();
     receiver.registerStream(1, chunks(5).reader);
@@ -171,7 +169,6 @@ describe('SnapshotReceiver.receive', () => {
     expect(lines).toEqual(['error: failed to create snapshot to install']);
   });
 
-  // Covers S120
   it('discards the snapshot if the store cannot write or finalize it', async () => {
     const texts = { onWrite: 'failed to copy snapshot', read: 'failed to finalize snapshot' };
     for (const fault of ['onWrite', 'read'] as const) {
@@ -211,7 +208,7 @@ describe('SnapshotReceiver.receive', () => {
 describe('SnapshotReceiver with a slow store', () => {
   const never = () => new Promise<never>(() => {});
 
-  // Covers #503
+  // Go: hashicorp/raft#503
   it.each(['create', 'close', 'cancel'] as const)('times out if %s hangs', async (call) => {
     const { time, sink, store, receiver, receive, gaveUp: timedOut } = setUp();
     if (call === 'create') store.create = never;

@@ -73,7 +73,6 @@ describe('SnapshotSender', () => {
     return { state, reader: read() };
   }
 
-  // Covers S79
   it('sends the metadata and releases the reader, even if partly read', async () => {
     for (const reads of [true, false]) {
       const { state, reader } = readerOf();
@@ -124,7 +123,6 @@ describe('SnapshotSender', () => {
     expect([opened, fatal]).toEqual([expected, []]);
   });
 
-  // Covers S79
   it('reports a transport error as a failed reply', async () => {
     const { state, reader } = readerOf();
     const failing = setUp(reader);

@@ -27,7 +27,6 @@ class TrackingStore extends ExtendedHookedStore {
 }
 
 describe('startup', () => {
-  // Covers S11
   it('writes term 0 when the stores are empty', async () => {
     const { read, store } = setUp({ term: 0 });
     const { currentTerm, vote, terms, snapshotIndex, configurations } = await read();
@@ -36,7 +35,6 @@ describe('startup', () => {
     expect(store.writes).toEqual(['CurrentTerm=0']);
   });
 
-  // Covers S12
   it('loads the persisted term, vote, log and membership', async () => {
     const logs = [first, logOf(2, 1), configurationEntry(3, 2, voters('a')), logOf(4, 2)];
     const { read, inner } = setUp({ logs, term: 3 });
@@ -59,7 +57,6 @@ describe('startup', () => {
     expect(await read()).toMatchObject({ currentTerm: 1, snapshotIndex: 0 });
   });
 
-  // Covers S12
   it('finds every configuration in a long log, with each kind of store', async () => {
     for (const Store of [ExtendedHookedStore, HookedStore, TrackingStore]) {
       const { inner, sources } = setUp();
@@ -79,7 +76,6 @@ describe('startup', () => {
     }
   });
 
-  // Covers S11
   it('rewrites the term before acting on any stored state', async () => {
     const { read, store, fsm } = setUp({
       logs: [first],
@@ -141,7 +137,6 @@ describe('startup from a snapshot', () => {
     expect(store.inner.lastIndex()).toBe(11);
   });
 
-  // Covers S17
   it('reads only the metadata with noSnapshotRestoreOnStart', async () => {
     const configuration = voters('a', 'd');
     const newest = { index: 10, term: 2, configuration, configurationIndex: 6, fault: 'x' };
@@ -159,7 +154,6 @@ describe('startup from a snapshot', () => {
     expect(fsm.restores).toBe(0);
   });
 
-  // Covers S16
   it('falls back to the previous snapshot if the newest is unreadable', async () => {
     const snaps = snapshotsOf(
       { index: 10, term: 2, fault: 'checksum mismatch' },
@@ -199,7 +193,6 @@ describe('startup from a snapshot', () => {
     await expect(read()).rejects.toThrow('snapshot 2-5 cannot be read');
   });
 
-  // Covers S16
   it('falls back to the previous snapshot if the FSM rejects the newest', async () => {
     const snaps = snapshotsOf(
       { index: 10, term: 2, words: ['new'] },
@@ -219,7 +212,6 @@ describe('startup from a snapshot', () => {
     expect(fsm.applied).toEqual(['old']);
   });
 
-  // Covers S16
   it('fails if no snapshot is readable', async () => {
     const { read } = setUp({ term: 2, snaps: snapshotsOf({ index: 5, term: 1, fault: 'no' }) });
     await expect(read()).rejects.toThrow('failed to load any existing snapshots');
@@ -315,7 +307,7 @@ describe('startup with corrupt state', () => {
     expect(store.inner.lastIndex()).toBe(before);
   });
 
-  // Covers #85
+  // Go: hashicorp/raft#85
   it('rejects a gap between the newest readable snapshot and the log', async () => {
     const snaps = snapshotsOf({ index: 7, term: 1, fault: 'torn' }, { index: 5, term: 1 });
     const { read, store } = setUp({ logs: [logOf(8, 1)], snaps });
@@ -330,7 +322,6 @@ describe('startup with corrupt state', () => {
     await expect(read()).rejects.toThrow('last vote term 4 is ahead of the current term 3');
   });
 
-  // Covers S11
   it('rejects a log whose last entry is missing', async () => {
     const { read, store } = setUp({ logs: [first] });
     store.lastIndex = () => 3;
@@ -343,7 +334,6 @@ describe('startup with corrupt state', () => {
     await expect(read()).rejects.toThrow('no entry 1');
   });
 
-  // Covers S11
   it('fails if the log store’s lastIndex throws', async () => {
     const { read, store } = setUp();
     store.lastIndex = () => {
@@ -352,7 +342,6 @@ describe('startup with corrupt state', () => {
     await expect(read()).rejects.toThrow('failed to find last log: corrupt page');
   });
 
-  // Covers S11
   it('fails if the stable store is unreadable', async () => {
     const { read, store } = setUp();
     store.getUint64 = () => {
@@ -365,7 +354,6 @@ describe('startup with corrupt state', () => {
 describe('hasExistingState', () => {
   const none: StableStore = new ExtendedHookedStore();
 
-  // Covers S19
   it('returns true if there is a term, a log entry or a snapshot', async () => {
     const empty = new ExtendedHookedStore();
     const withTerm = new ExtendedHookedStore();
@@ -387,7 +375,6 @@ describe('hasExistingState', () => {
     expect(await hasExistingState(interrupted, interrupted, snapshotsOf())).toBe(true);
   });
 
-  // Covers S19
   it('rejects if a store is unreadable', async () => {
     const fault = (): never => {
       throw new Error('no disk');

@@ -53,7 +53,7 @@ function preVoteRequestFrom(from: TestNode, ahead = 1): RequestPreVoteRequest {
 }
 
 describe('a leader that loses its followers', () => {
-  // Covers S51, test 17
+  // Go: TestRaft_LeaderLeaseExpire
   it('steps down within two lease timeouts and reports no leader', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(2);
     const [follower] = firstOf(others, 1);
@@ -74,7 +74,6 @@ describe('a leader that loses its followers', () => {
     await nodes.close();
   });
 
-  // Covers S51
   it('reports stepping down before the higher term is persisted', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3, () => ({
       store: new ExtendedHookedStore(),
@@ -102,7 +101,6 @@ describe('a leader that loses its followers', () => {
     await nodes.close();
   });
 
-  // Covers S27, S49
   it('sets lastContact to the time it stepped down', async () => {
     const { nodes, time, leader, raft } = await startWithLeader(3);
     nodes.isolate(leader);
@@ -114,7 +112,7 @@ describe('a leader that loses its followers', () => {
 });
 
 describe('RequestVote in a cluster with a leader', () => {
-  // Covers S111, S112, test 21
+  // Go: TestRaft_VotingGrant_WhenLeaderAvailable
   it('is granted only to the leader or a transfer target', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3);
     const [first, second] = firstOf(others, 2);
@@ -129,7 +127,7 @@ describe('RequestVote in a cluster with a leader', () => {
     await nodes.close();
   });
 
-  // Covers S111, test 22, #476
+  // Go: TestRaft_VoteNotGranted_WhenNodeNotInCluster, hashicorp/raft#476
   it('is denied to a removed server', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     const [removed, follower] = firstOf(others, 2);
@@ -151,7 +149,8 @@ describe('RequestVote in a cluster with a leader', () => {
 });
 
 describe('a nonvoter with a much higher term', () => {
-  // Covers S111, test 23, #524, #483
+  // Go: TestRaft_ClusterCanRegainStability_WhenNonVoterWithHigherTermJoin, hashicorp/raft#524
+  // Go: hashicorp/raft#483
   it('raises the cluster’s term once, after which leadership is stable', async () => {
     const cluster = await startWithLeader(3);
     const { nodes, time, leader, raft, others } = cluster;
@@ -187,7 +186,7 @@ describe('a nonvoter with a much higher term', () => {
 });
 
 describe('pre-vote', () => {
-  // Covers test 24
+  // Go: TestRaft_PreVoteMixedCluster
   it.each([
     [2, 3],
     [3, 2],
@@ -218,7 +217,7 @@ describe('pre-vote', () => {
     await nodes.close();
   });
 
-  // Covers test 25
+  // Go: TestRaft_PreVoteAvoidElectionWithPartition
   it('prevents a partitioned follower from raising the term', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(5);
     const [partitioned] = firstOf(others, 1);
@@ -235,7 +234,7 @@ describe('pre-vote', () => {
     await nodes.close();
   });
 
-  // Covers S118, test 26, #606
+  // Go: TestRaft_PreVote_ShouldNotRejectLeader, hashicorp/raft#606
   it('is granted to the current leader', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3);
     const [follower] = firstOf(others, 1);
@@ -248,7 +247,7 @@ describe('pre-vote', () => {
     await nodes.close();
   });
 
-  // Covers S118, test 27
+  // Go: TestRaft_PreVote_ShouldRejectNonLeader
   it('is rejected for other servers while a leader is known', async () => {
     const { nodes, time, others } = await startWithLeader(3);
     const [follower, other] = firstOf(others, 2);
@@ -261,7 +260,7 @@ describe('pre-vote', () => {
     await nodes.close();
   });
 
-  // Covers S27, test 28, #609
+  // Go: TestRaft_PreVote_LeaderSpam, hashicorp/raft#609
   it('does not count as contact with a leader', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3, {
       config: { commitTimeout: 5000 },
@@ -292,7 +291,6 @@ describe('pre-vote', () => {
 });
 
 describe('a transport without pre-vote', () => {
-  // Covers S31
   it('makes nodes log a warning and elect a leader without pre-vote', async () => {
     const nodes = new TestCluster();
     const suffrage = ServerSuffrage.Voter;
@@ -342,7 +340,6 @@ describe('role checks on API calls', () => {
     return errors as (RaftError | null)[];
   }
 
-  // Covers S29
   it('reject writes on a follower immediately, but allow getConfiguration', async () => {
     const cluster = await startWithLeader(3);
     const [follower] = firstOf(cluster.others, 1);
@@ -355,7 +352,6 @@ describe('role checks on API calls', () => {
     await cluster.nodes.close();
   });
 
-  // Covers S43
   it('reject writes and bootstrapping on a candidate', async () => {
     const cluster = await startWithLeader(3);
     const { nodes, time, others } = cluster;
@@ -371,7 +367,6 @@ describe('role checks on API calls', () => {
     await nodes.close();
   });
 
-  // Covers S48
   it('reject bootstrapping on a leader', async () => {
     const cluster = await startWithLeader(1);
     const again = cluster.raft.bootstrapCluster(votersOf(cluster));
@@ -379,7 +374,6 @@ describe('role checks on API calls', () => {
     await cluster.nodes.close();
   });
 
-  // Covers S49
   it('fail pending requests promptly when leadership is lost', async () => {
     const { nodes, time, leader, raft } = await startWithLeader(3);
     nodes.isolate(leader);
@@ -397,7 +391,7 @@ function votersOf({ nodes }: ClusterWithLeader): Configuration {
 }
 
 describe('two of three servers', () => {
-  // Covers #472
+  // Go: hashicorp/raft#472
   it.each([1, 2, 3, 4, 5, 6, 7, 8])(
     'elect a new leader after the old one stops, seed %i',
     async (seed) => {

@@ -17,7 +17,7 @@ async function expectLeader(nodes: TestCluster, node: TestNode): Promise<void> {
 }
 
 describe('a leadership transfer', () => {
-  // Covers test 55
+  // Go: TestRaft_LeadershipTransfer
   it('picks the most up-to-date voter', async () => {
     const { nodes, time, leader, raft } = await cluster(3);
     expect(await time.error(raft.leadershipTransfer())).toBeNull();
@@ -25,7 +25,7 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  // Covers S90, test 56
+  // Go: TestRaft_LeadershipTransferWithOneNode
   it('fails without another voter', async () => {
     const alone = await cluster(1);
     const error = await alone.time.error(alone.raft.leadershipTransfer());
@@ -33,7 +33,7 @@ describe('a leadership transfer', () => {
     await alone.nodes.close();
   });
 
-  // Covers S90, test 65
+  // Go: TestRaft_LeadershipTransferIgnoresNonvoters
   it('does not choose a nonvoter', async () => {
     const { nodes, time, raft, target } = await cluster(2);
     await time.result(raft.demoteVoter(target.id));
@@ -41,7 +41,7 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  // Covers test 57, test 58
+  // Go: TestRaft_LeadershipTransferWithWrites, TestRaft_LeadershipTransferWithSevenNodes
   it('succeeds during writes in a seven-server cluster', async () => {
     const { nodes, time, raft, target } = await cluster(7);
     const allowed = new Set<Error | null>([null, ErrNotLeader, ErrLeadershipTransferInProgress]);
@@ -64,7 +64,8 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  // Covers test 59, test 60, test 62
+  // Go: TestRaft_LeadershipTransferToInvalidID, TestRaft_LeadershipTransferToInvalidAddress
+  // Go: TestRaft_LeadershipTransferToItself
   it('fails for an unknown ID, a bad address or the leader itself', async () => {
     const { nodes, time, leader, raft, target } = await cluster(3);
     const to = async (id: string, address: string) =>
@@ -76,7 +77,7 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  // Covers S91, test 61
+  // Go: TestRaft_LeadershipTransferToBehindServer
   it('waits for a lagging target to catch up', async () => {
     const { nodes, time, raft, target } = await cluster(3);
     for (let i = 0; i < 1000; i += 1) raft.apply(utf8('x'));
@@ -87,7 +88,8 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  // Covers S60, S93, test 53, test 63
+  // Go: TestRaft_LeadershipTransferInProgress
+  // Go: TestRaft_LeadershipTransferLeaderRejectsClientRequests
   it('rejects writes while in progress', async () => {
     const { nodes, time, leader, raft, target } = await cluster(3);
     nodes.isolate(target);
@@ -117,7 +119,7 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  // Covers S92, test 64
+  // Go: TestRaft_LeadershipTransferLeaderReplicationTimeout
   it('times out if the target does not catch up', async () => {
     const { nodes, time, raft, target } = await cluster(3);
     nodes.isolate(target);
@@ -130,7 +132,6 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  // Covers S89
   it('is rejected immediately on a follower or a stopped node', async () => {
     const { nodes, time, raft, target, leader } = await cluster(3);
     const other = target.raft;
@@ -145,7 +146,7 @@ describe('a leadership transfer', () => {
     expect(leader.isLeader).toBe(false);
   });
 
-  // Covers S92, test 66
+  // Go: TestRaft_LeadershipTransferStopRightAway
   it('does not hang if the node shuts down during it', async () => {
     const { nodes, time, raft, target } = await cluster(3);
     nodes.isolate(target);
@@ -158,7 +159,6 @@ describe('a leadership transfer', () => {
     await nodes.close();
   });
 
-  // Covers S95
   it('can be triggered by sending TimeoutNow directly to a follower', async () => {
     const { nodes, time, leader, target } = await cluster(3);
     const rpc = leader.transport.timeoutNow(
@@ -173,7 +173,7 @@ describe('a leadership transfer', () => {
 });
 
 describe('an unfinished leadership transfer', () => {
-  // Covers S45, #696
+  // Go: hashicorp/raft#696
   it('does not block writes once the node is re-elected', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3, {
       config: { electionTimeout: 500 },

@@ -17,7 +17,7 @@ function trackSettled(promise: Promise<unknown>): { isSettled: boolean } {
 }
 
 describe('a heartbeat with a higher term', () => {
-  // Covers S4, S100, #695
+  // Go: hashicorp/raft#695
   it('waits until a pending vote is persisted', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, node, raft, trans } = await startUnbootstrapped(store);
@@ -47,7 +47,7 @@ describe('a heartbeat with a higher term', () => {
 });
 
 describe('a crash while persisting a vote', () => {
-  // Covers S115, #661
+  // Go: hashicorp/raft#661
   it.each([
     ['with atomic multi-key writes', () => new ExtendedHookedStore()],
     ['with single-key writes', () => new HookedStore()],

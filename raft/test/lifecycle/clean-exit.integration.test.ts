@@ -82,7 +82,6 @@ process.on('exit', () => {
 });
 `;
 
-// Covers S161
 it.each([
   ['with the default PATH', process.env],
   ['without flock', { ...process.env, PATH: '' }],

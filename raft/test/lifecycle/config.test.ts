@@ -28,7 +28,7 @@ async function withConfig(config: Partial<Config>, count = 3) {
 }
 
 describe('reloadConfig', () => {
-  // Covers S8, test 13
+  // Go: TestRaft_ReloadConfig
   it('updates all five reloadable options', async () => {
     const { nodes, raft } = await startWithLeader(1, { config: { leaderLeaseTimeout: 40 } });
     raft.reloadConfig(wanted);
@@ -36,7 +36,7 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  // Covers S8, test 14
+  // Go: TestRaft_ReloadConfigValidates
   it.each<[string, object, string]>([
     ['a snapshot interval of 1 ms', { snapshotInterval: 1 }, 'SnapshotInterval is too low'],
     ['a heartbeat timeout of 0', { heartbeatTimeout: 0 }, 'HeartbeatTimeout is too low'],
@@ -67,7 +67,6 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  // Covers S8
   it.each([null, undefined, 'config', 7])('rejects the non-object argument %s', async (value) => {
     const { nodes, raft } = await startWithLeader(1);
     const call = () => Reflect.apply(raft.reloadConfig, raft, [value]);
@@ -77,7 +76,6 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  // Covers S8
   it('neither retains nor mutates the caller’s config objects', async () => {
     const { nodes, leader, raft } = await startWithLeader(1);
     const before = { ...leader.config };
@@ -90,7 +88,7 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  // Covers S9, test 20
+  // Go: TestRaft_runFollower_ReloadTimeoutConfigs
   it('makes a follower campaign sooner after a heartbeat timeout decrease', async () => {
     const timeouts = { heartbeatTimeout: 5000, electionTimeout: 5000 };
     const { nodes, time, others, reload } = await withConfig(timeouts);
@@ -104,7 +102,6 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  // Covers S9
   it('keeps the leader when the heartbeat timeout is lowered on all nodes', async () => {
     const timeouts = { heartbeatTimeout: 5000, electionTimeout: 5000 };
     const { nodes, time, leader, raft, reload } = await withConfig(timeouts);
@@ -116,7 +113,6 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  // Covers S9
   it('delays elections after a heartbeat timeout increase', async () => {
     const { nodes, time, others, reload } = await withConfig({});
     const [follower] = firstOf(others, 1);
@@ -129,7 +125,6 @@ describe('reloadConfig', () => {
     await nodes.close();
   });
 
-  // Covers S8
   it('applies a new snapshotInterval, snapshotThreshold and trailingLogs', async () => {
     const config = { snapshotInterval: 100, snapshotThreshold: 1000, trailingLogs: 0 };
     const { nodes, time, leader, raft, reload } = await withConfig(config, 1);
@@ -164,7 +159,7 @@ describe('reloadConfig', () => {
 });
 
 describe('a leadership watcher', () => {
-  // Covers S158, test 15
+  // Go: TestRaft_NotifyCh
   it('gets one notification from notifyCh for every change', async () => {
     const notifyCh = new Channel<boolean>(1);
     const { nodes, time, raft } = await startWithLeader(1, { config: { notifyCh } });
@@ -195,7 +190,6 @@ describe('a leadership watcher', () => {
     expect(notifications.at(-1)).toBe(false);
   });
 
-  // Covers S158
   it('gets every notification from an unbuffered notifyCh without blocking the node', async () => {
     const notifyCh = new Channel<boolean>(0);
     const { nodes, time, leader, raft } = await startWithLeader(1, { config: { notifyCh } });
@@ -207,7 +201,6 @@ describe('a leadership watcher', () => {
     await nodes.close();
   });
 
-  // Covers S158
   it('reads only the latest value from leaderCh, and none before the first change', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(2);
     const [other] = firstOf(others, 1);
@@ -242,7 +235,6 @@ describe('the default logger', () => {
     };
   };
 
-  // Covers S10
   it.each([
     ['DEBUG', ['[INFO]  raft: initial configuration: index=0 servers=[]\n']],
     ['WARN', []],
@@ -257,7 +249,6 @@ describe('the default logger', () => {
     await raft.shutdown();
   });
 
-  // Covers S10
   it.each(['raft-net', 'snapshot'])('logs as %s at level INFO and above', (name) => {
     const { lines, output } = written();
     const log = newLineLogger(name, output);

@@ -33,7 +33,7 @@ describe('a leader whose disk hangs', () => {
     return { ...cluster, gate, store };
   }
 
-  // Covers #503, #683
+  // Go: hashicorp/raft#503, hashicorp/raft#683
   it('stops after diskTimeout, but not before', async () => {
     const { nodes, time, leader, raft, others, gate } = await startWithHungDisk();
     const future = raft.apply(utf8('x'));
@@ -55,7 +55,7 @@ describe('a leader whose disk hangs', () => {
     await nodes.close();
   });
 
-  // Covers #503
+  // Go: hashicorp/raft#503
   it('stays stopped until restarted, even if the disk recovers', async () => {
     const { nodes, time, leader, raft, others, gate, store } = await startWithHungDisk();
     raft.apply(utf8('x'));
@@ -77,7 +77,7 @@ describe('a leader whose disk hangs', () => {
     await nodes.close();
   });
 
-  // Covers #503
+  // Go: hashicorp/raft#503
   it('keeps running if each write finishes within diskTimeout', async () => {
     const { nodes, time, leader, raft, store } = await startWithHungDisk();
     store.onWrite = () => time.clock.sleep(LIMIT_MS * 0.8);
@@ -89,7 +89,7 @@ describe('a leader whose disk hangs', () => {
 });
 
 describe('a leader whose snapshot store hangs', () => {
-  // Covers #503
+  // Go: hashicorp/raft#503
   it('stops if closing the sink times out during a restore, and is replaced', async () => {
     const gate = new Gate();
     class HangingSnapshots extends InmemSnapshotStore {
@@ -125,7 +125,6 @@ describe('a leader whose snapshot store hangs', () => {
 });
 
 describe('a membership change that cannot be persisted', () => {
-  // Covers S130
   it('stops the node, which restarts with the old configuration', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, leader, raft } = await startWithLeader(1, { store });
@@ -145,7 +144,7 @@ describe('a membership change that cannot be persisted', () => {
 });
 
 describe('a failed log write', () => {
-  // Covers S107, #163
+  // Go: hashicorp/raft#163
   it('stops the node without acknowledging the entries or changing the log', async () => {
     const store = new ExtendedHookedStore();
     const { nodes, time, node, raft, trans } = await startUnbootstrapped(store);

@@ -8,7 +8,7 @@ import { Configuration } from '../../configuration.ts';
 import { getConfiguration } from '../../read-configuration.ts';
 
 describe('the standalone getConfiguration', () => {
-  // Covers test 8
+  // Go: TestRaft_GetConfigurationNoBootstrap
   it('returns the same configuration as the running node', async () => {
     const cluster = await new TestCluster().start(3);
     const leader = await cluster.leader();
@@ -42,7 +42,6 @@ describe('the standalone getConfiguration', () => {
     await expect(reading).rejects.toThrow('snapshot 2-90 cannot be read');
   });
 
-  // Covers S23
   it('does not modify the config, stores, FSM or transport', async () => {
     const { node, store, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 3, 2, ['three']);
@@ -58,7 +57,6 @@ describe('the standalone getConfiguration', () => {
     expect([store.writes, fsm.restores, handlers]).toEqual([[], 0, 0]);
   });
 
-  // Covers S23
   it('rejects an invalid config', async () => {
     const { node } = await stoppedNode();
     const config = { ...node.config, localID: '' };
@@ -73,7 +71,7 @@ async function empty() {
 }
 
 describe('hasExistingState', () => {
-  // Covers S19, test 7
+  // Go: TestRaft_HasExistingState
   it('returns true once a new node has joined and caught up', async () => {
     const cluster = await new TestCluster().start(1);
     const leader = await cluster.leader();

@@ -17,7 +17,7 @@ function recover(node: TestNode, configuration: Configuration, fsm = node.fsm): 
 }
 
 describe('recoverCluster', () => {
-  // Covers S21, test 5
+  // Go: TestRaft_RecoverCluster_NoState
   it('rejects a node with no existing state', async () => {
     const node = new TestCluster().add();
     await expect(recover(node, voters('a'))).rejects.toThrow(
@@ -26,7 +26,7 @@ describe('recoverCluster', () => {
     expect(await node.snaps.list()).toEqual([]);
   });
 
-  // Covers S21, test 6
+  // Go: TestRaft_RecoverCluster
   it.each([0, 4, 25])('preserves %i commands, and the cluster restarts', async (count) => {
     const config = { trailingLogs: 10, snapshotThreshold: 5 };
     const snaps = await Promise.all([diskSnapshots(), diskSnapshots(), diskSnapshots()]);
@@ -58,7 +58,6 @@ describe('recoverCluster', () => {
     await cluster.close();
   });
 
-  // Covers S21
   it('writes a snapshot of the whole log with the new configuration', async () => {
     const { node, store, snaps } = await stoppedNode();
     await recover(node, voters('a', 'c'));
@@ -90,7 +89,6 @@ describe('recoverCluster', () => {
     await cluster.close();
   });
 
-  // Covers S21, S136
   it('replays only commands, using apply() even if the FSM has optional methods', async () => {
     class ExtendedFSM extends ListFSM implements BatchingFSM, ConfigurationStore {
       readonly others: string[] = [];
@@ -108,7 +106,6 @@ describe('recoverCluster', () => {
     expect([fsm.indexes, fsm.others]).toEqual([[2, 3, 4], []]);
   });
 
-  // Covers S21
   it('starts from the newest snapshot that can be read', async () => {
     const { node, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 2, 2, ['two']);
@@ -123,7 +120,6 @@ describe('recoverCluster', () => {
     expect([meta?.index, meta?.term]).toEqual([4, 2]);
   });
 
-  // Covers S21
   it('fails if no snapshot can be read', async () => {
     const { node, store, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 3, 2, ['three']);
@@ -134,7 +130,7 @@ describe('recoverCluster', () => {
     expect([store.writes, (await snaps.list()).length]).toEqual([[], 1]);
   });
 
-  // Covers #85
+  // Go: hashicorp/raft#85
   it('rejects a gap between the snapshot and the log, and changes nothing', async () => {
     const { node, store, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 1, 1, []);
@@ -157,7 +153,7 @@ describe('recoverCluster', () => {
     },
   );
 
-  // Covers #697
+  // Go: hashicorp/raft#697
   it('does not replay a log that conflicts with the latest snapshot', async () => {
     const { node, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 3, 3, ['of another leader']);
@@ -167,7 +163,6 @@ describe('recoverCluster', () => {
     expect([meta?.index, meta?.term]).toEqual([3, 3]);
   });
 
-  // Covers S22
   it('does not delete from an empty log', async () => {
     const { node, store, snaps } = await stoppedNode();
     await storeSnapshot(snaps, 4, 2, ['four']);
@@ -177,7 +172,6 @@ describe('recoverCluster', () => {
     expect([store.firstIndex(), store.lastIndex()]).toEqual([0, 0]);
   });
 
-  // Covers S21
   it('validates the config and the configuration before applying anything', async () => {
     const { node } = await stoppedNode();
     node.config = { ...node.config, localID: '' };
@@ -187,7 +181,6 @@ describe('recoverCluster', () => {
     expect(node.applied).toEqual([]);
   });
 
-  // Covers S21
   it.each<[string, (parts: Awaited<ReturnType<typeof stoppedNode>>) => void]>([
     [
       'failed to check for existing state: failed to read current term: bad',
@@ -263,7 +256,6 @@ describe('recoverCluster', () => {
     if (!text.includes('list snapshots')) expect(await snaps.list()).toEqual([]);
   });
 
-  // Covers S21
   it('reports a failure to read the first index, and can be retried', async () => {
     const { node, store } = await stoppedNode();
     const { firstIndex } = store;
@@ -291,7 +283,6 @@ describe('recoverCluster', () => {
     expect([await snaps.list(), store.lastIndex()]).toEqual([[], 4]);
   });
 
-  // Covers S21
   it('can be retried after log compaction fails', async () => {
     const { node, store } = await stoppedNode();
     store.onWrite = (what) => (what.startsWith('delete') ? fail() : undefined);
@@ -303,7 +294,7 @@ describe('recoverCluster', () => {
     expect(store.lastIndex()).toBe(0);
   });
 
-  // Covers S21, test 70
+  // Go: TestRaft_SnapshotRestore_PeerChange
   it('lets an old leader continue with new servers from a peers.json', async () => {
     const legacy = (id: string) => ({ config: { protocolVersion: 1, localID: `${id}:1` } });
     const ids = ['a', 'b', 'c', 'd', 'e'];

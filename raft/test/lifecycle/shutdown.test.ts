@@ -127,7 +127,7 @@ it('stops all three servers within two election timeouts on simultaneous shutdow
 });
 
 describe('a shutdown', () => {
-  // Covers #268
+  // Go: hashicorp/raft#268
   it('completes at any point during a snapshot', async () => {
     const config = { snapshotThreshold: 1, snapshotInterval: 5, trailingLogs: 0 };
     for (let delayMs = 0; delayMs < 20; delayMs += 1) {
@@ -140,7 +140,7 @@ describe('a shutdown', () => {
     }
   });
 
-  // Covers #312
+  // Go: hashicorp/raft#312
   it('completes after a leader change while a peer is unresponsive', async () => {
     const { time, leader, raft, others } = await startWithLeader(3);
     const [paused, next] = firstOf(others, 2);

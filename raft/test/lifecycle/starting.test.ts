@@ -12,7 +12,6 @@ import { MemoryFileSystem } from '../../../testing/kit/memory-file-system.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { IDENTITY, KEY_CURRENT_TERM, readRecord, writeRecord } from '../../ports/stable.ts';
 
-// Covers S11
 it('performs startup validation, reads and writes in the same order as Go', async () => {
   const store = new HookedStore();
   const nodes = new TestCluster();
@@ -50,7 +49,6 @@ it('performs startup validation, reads and writes in the same order as Go', asyn
   expect(order).toEqual([]);
 });
 
-// Covers S161
 it('leaves the stores open and reusable after shutdown', async () => {
   let closed = 0;
   const store = Object.assign(new HookedStore(), {
@@ -69,7 +67,6 @@ it('leaves the stores open and reusable after shutdown', async () => {
   expect(closed).toBe(0);
 });
 
-// Covers S16, S151
 it('starts from a version 0 snapshot, reading the configuration from its peers', async () => {
   const fileSystem = new MemoryFileSystem();
   const snaps = await FileSnapshotStore.open('base', 3, { fileSystem, logger: silentLogger });

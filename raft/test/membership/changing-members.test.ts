@@ -47,7 +47,7 @@ function idsOf({ raft }: TestNode): string[] {
 }
 
 describe('a cluster undergoing membership changes', () => {
-  // Covers test 159, test 160
+  // Go: fuzzy/TestRaft_AddMembership, fuzzy/TestRaft_AddRemoveNodesNotLeader
   it('loses no writes when two servers join and two leave', async () => {
     const cluster = await startWithLeader(3);
     const { nodes, time, leader, raft, others } = cluster;
@@ -66,7 +66,7 @@ describe('a cluster undergoing membership changes', () => {
     await nodes.close();
   });
 
-  // Covers test 161
+  // Go: fuzzy/TestRaft_RemoveLeader
   it('loses no writes when the leader of five servers is removed', async () => {
     const cluster = await startWithLeader(5, { config: { shutdownOnRemove: false } });
     const { nodes, time, leader, raft, others } = cluster;
@@ -116,7 +116,7 @@ describe('a cluster undergoing membership changes', () => {
     },
   );
 
-  // Covers test 162
+  // Go: fuzzy/TestRaft_RemovePartitionedNode
   it('holds no election when a server removed during a partition reconnects', async () => {
     const cluster = await startWithLeader(5);
     const { nodes, time, leader, raft, others } = cluster;

@@ -31,7 +31,7 @@ function gaugeOf(name: string, record: (value: number) => void): Meter {
 }
 
 describe('a membership change', () => {
-  // Covers test 41
+  // Go: TestRaft_JoinNode
   it('lets a new node join, catch up and learn the configuration', async () => {
     const { nodes, time, leader, raft } = await cluster(2);
     await time.result(raft.apply(utf8('before')));
@@ -46,7 +46,7 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  // Covers S136, test 42
+  // Go: TestRaft_JoinNode_ConfigStore
   it('is passed to the FSM’s storeConfiguration once committed', async () => {
     const sizesByNode = new Map<TestNode, number[]>();
     const nodes = new TestCluster();
@@ -78,7 +78,7 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  // Covers S125, test 47, test 48
+  // Go: TestRaft_AddKnownPeer, TestRaft_RemoveUnknownPeer
   it('is appended to the log even if it is a no-op', async () => {
     const { time, nodes, raft, others } = await cluster(3);
     const [other] = others;
@@ -95,7 +95,6 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  // Covers S129, S133
   it('is serialized with concurrent changes in request order', async () => {
     const { nodes, time, raft, leader } = await cluster(1);
     const added = [await join(nodes), await join(nodes), await join(nodes)];
@@ -111,7 +110,6 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  // Covers S127
   it('is rejected if prevIndex does not match', async () => {
     const { nodes, time, raft } = await cluster(1);
     const error = await time.error(raft.addNonvoter('z', 'z:1', 99));
@@ -119,7 +117,6 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  // Covers S133
   it('is rejected on a follower', async () => {
     const { nodes, time, others } = await cluster(3);
     const [other] = others;
@@ -127,7 +124,6 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  // Covers S124
   it('times out if the leader is too busy to accept it', async () => {
     const { nodes, time, raft } = await cluster(1);
     let release = (): void => {};
@@ -150,7 +146,6 @@ describe('a membership change', () => {
     await nodes.close();
   });
 
-  // Covers S124, S133
   it('times out while queued behind an earlier change', async () => {
     const { nodes, time, raft, others } = await cluster(3, { leaderLeaseTimeout: 50 });
     nodes.isolate(...others);
@@ -163,7 +158,6 @@ describe('a membership change', () => {
 });
 
 describe('an accepted membership change', () => {
-  // Covers S131
   it('returns its index when the FSM has applied it', async () => {
     const gate = new Gate();
     const fsm = new ListFSM();
@@ -185,7 +179,6 @@ describe('an accepted membership change', () => {
     await nodes.close();
   });
 
-  // Covers S132
   it('notifies observers, is logged, and updates the raft.peers gauge', async () => {
     const seen: unknown[] = [];
     const peers: number[] = [];
@@ -215,7 +208,6 @@ describe('an accepted membership change', () => {
     await nodes.close();
   });
 
-  // Covers S24, S129
   it('takes effect immediately, so the new voter counts toward the next quorum', async () => {
     const { nodes, time, raft } = await cluster(1);
     const change = raft.addVoter('z', 'z:1', 0, { unchecked: true });
@@ -229,7 +221,7 @@ describe('an accepted membership change', () => {
 });
 
 describe('removeServer', () => {
-  // Covers S135, test 43
+  // Go: TestRaft_RemoveFollower
   it('removes a follower and stops it from starting elections', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3);
     const [gone, ...rest] = others;
@@ -243,7 +235,7 @@ describe('removeServer', () => {
     await nodes.close();
   });
 
-  // Covers S63, S134, test 44
+  // Go: TestRaft_RemoveLeader
   it('shuts down a leader that removes itself', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3);
     expect(await time.error(raft.removeServer(leader.id))).toBeNull();
@@ -254,7 +246,7 @@ describe('removeServer', () => {
     await nodes.close();
   });
 
-  // Covers S134, test 45
+  // Go: TestRaft_RemoveLeader_NoShutdown
   it('makes a removed leader a follower if shutdownOnRemove is false', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3, { shutdownOnRemove: false });
     const errors: (Error | null)[] = [];
@@ -273,7 +265,7 @@ describe('removeServer', () => {
     await nodes.close();
   });
 
-  // Covers test 46
+  // Go: TestRaft_RemoveFollower_SplitCluster
   it('fails without a quorum', async () => {
     const { nodes, time, raft, others } = await cluster(4);
     const [first, second, third] = others;
@@ -284,7 +276,7 @@ describe('removeServer', () => {
     await nodes.close();
   });
 
-  // Covers test 49
+  // Go: TestRaft_ReJoinFollower
   it('allows a removed follower to be added again', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3, { shutdownOnRemove: false });
     const [other] = others;

@@ -73,7 +73,6 @@ async function unsupportedMethods(nodes: TestCluster, raft: Raft): Promise<strin
 
 describe('protocol version', () => {
   const transfers = ['leadershipTransfer', 'leadershipTransferToServer'];
-  // Covers S89, S124
   it.each<[ProtocolVersion, string[]]>([
     [1, ['addVoter', 'removeServer', 'addNonvoter', 'demoteVoter', ...transfers]],
     [2, ['addNonvoter', 'demoteVoter', ...transfers]],
@@ -86,7 +85,6 @@ describe('protocol version', () => {
     expect(await unsupportedMethods(nodes, raft)).toEqual(known);
   });
 
-  // Covers S11
   it.each<ProtocolVersion>([1, 2])(
     '%i requires the server ID to equal its address',
     async (version) => {
@@ -99,7 +97,7 @@ describe('protocol version', () => {
 });
 
 describe('a cluster on a legacy protocol version', () => {
-  // Covers S124, test 51
+  // Go: TestRaft_ProtocolVersion_Upgrade_1_2
   it('lets a version 1 leader add and remove a version 2 server by address', async () => {
     const { nodes, time, leader } = await clusterOf(1, 1);
     expect(await time.error(leader.raft.addNonvoter('z:1', 'z:1'))).toBe(ErrUnsupportedProtocol);
@@ -117,7 +115,7 @@ describe('a cluster on a legacy protocol version', () => {
     await nodes.close();
   });
 
-  // Covers test 52
+  // Go: TestRaft_ProtocolVersion_Upgrade_2_3
   it('lets a version 2 leader add a version 3 server by ID and remove a legacy server', async () => {
     const { nodes, time, leader } = await clusterOf(2, 2);
     const added = add(nodes, 3);
@@ -134,7 +132,6 @@ describe('a cluster on a legacy protocol version', () => {
     await nodes.close();
   });
 
-  // Covers S18
   it.each<[ProtocolVersion, number]>([
     [1, LogType.LogRemovePeerDeprecated],
     [2, LogType.LogConfiguration],

@@ -37,7 +37,6 @@ describe('a node with a faulty FSM', () => {
     },
   );
 
-  // Covers S137, S138
   it.each([
     ['throws', 'apply', failures.throws, 'on purpose'],
     ['rejects', 'apply', failures.rejects, 'on purpose'],
@@ -95,7 +94,6 @@ describe('a node with a faulty FSM', () => {
     await cluster.close();
   });
 
-  // Covers S201
   it.each(Object.entries(failures))('stops if storeConfiguration %s', async (_name, fault) => {
     const nodes = new TestCluster();
     await nodes.start(1, () => ({ fsm: withFault({ storeConfiguration: fault }) }));
@@ -105,7 +103,6 @@ describe('a node with a faulty FSM', () => {
     await nodes.close();
   });
 
-  // Covers S145
   it.each([...Object.entries(failures), ...Object.entries(garbage)])(
     'fails only the snapshot if snapshot() %s',
     async (_name, fault) => {
@@ -120,7 +117,6 @@ describe('a node with a faulty FSM', () => {
     },
   );
 
-  // Covers S145
   it.each(Object.entries(failures))(
     'fails only the snapshot if persist() %s',
     async (_name, fault) => {
@@ -139,7 +135,6 @@ describe('a node with a faulty FSM', () => {
     },
   );
 
-  // Covers S16
   it.each(Object.entries(failures))('refuses to start if restore() %s', async (_name, fault) => {
     const { cluster, time, node, raft } = await startSingleNode(new ListFSM());
     await time.result(raft.apply(utf8('x')));
@@ -168,7 +163,6 @@ describe('a node with a faulty FSM', () => {
     await cluster.close();
   });
 
-  // Covers S143, S161
   it('names the FSM in the shutdown error if apply() hangs', async () => {
     const { time, raft } = await startSingleNode(withFault({ apply: silence['never settles'] }));
     const future = raft.apply(utf8('x'));

@@ -124,7 +124,6 @@ async function restartWithFault(subject: Subject, method: string, fault: Fault):
 describe('startup with a faulty store', () => {
   const reads = ['firstIndex', 'lastIndex', 'getLog', 'getLogRange', 'get', 'getUint64', 'list'];
 
-  // Covers S11, S16
   it.each(pairs(reads, failures))('reports the error if %s %s', async (method, _name, fault) => {
     const subject = await startSingleNode();
     const thrown = await restartWithFault(subject, method, fault);
@@ -208,7 +207,6 @@ describe('startup with a faulty store', () => {
 });
 
 describe('a running node with a faulty store', () => {
-  // Covers S57, S201
   it.each(pairs(['storeLogs'], failures, silence))(
     'stops without losing acknowledged writes if %s %s',
     async (method, name, fault) => {
@@ -231,7 +229,6 @@ describe('a running node with a faulty store', () => {
     },
   );
 
-  // Covers S148
   it.each(pairs(['firstIndex', 'deleteRange'], failures, silence))(
     'stops without losing acknowledged writes if %s %s during compaction',
     async (method, _name, fault) => {
@@ -248,7 +245,6 @@ describe('a running node with a faulty store', () => {
     },
   );
 
-  // Covers S145
   it.each(pairs(['create'], failures))(
     'fails only the snapshot if SnapshotStore.%s %s',
     async (method, _name, fault) => {
@@ -264,7 +260,6 @@ describe('a running node with a faulty store', () => {
     },
   );
 
-  // Covers S150
   it.each(pairs(['open'], failures))(
     'fails to open a snapshot if SnapshotStore.%s %s',
     async (method, _name, fault) => {

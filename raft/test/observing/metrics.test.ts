@@ -90,7 +90,6 @@ it('counts every election attempt, but the heartbeat timeout only once', async (
   expect(leader.isLeader).toBe(true);
 });
 
-// Covers S63
 it('measures commit latency and log write latency', async () => {
   const { time, leader, others, meter } = await cluster(3);
   await time.pass(100);
@@ -149,7 +148,6 @@ it('measures FSM apply, snapshot and restore durations', async () => {
   expect(meter.values('raft.fsm.lastRestoreDuration')).toHaveLength(1);
 });
 
-// Covers S51
 it('records each voter’s lastContact on every lease check', async () => {
   const { time, meter } = await cluster(3, { leaderLeaseTimeout: 40 });
   await time.pass(400);
@@ -159,7 +157,6 @@ it('records each voter’s lastContact on every lease check', async () => {
   for (const ms of samples) expect(ms).toBeLessThanOrEqual(40);
 });
 
-// Covers S202
 it('reports oldestLogAge every 10 s, only on the leader', async () => {
   const { time, leader, meter } = await cluster(3);
   await time.pass(25_000);
@@ -224,7 +221,6 @@ it('creates each instrument only once across leader changes', async () => {
   expect(names).toEqual([...new Set(names)]);
 });
 
-// Covers S197
 it('includes time spent waiting for the disk in main loop saturation', async () => {
   const { time, leader, others } = await cluster(3);
   const [follower] = others;

@@ -9,7 +9,6 @@ import { Raft } from '../../raft.ts';
 import { RaftState } from '../../state.ts';
 
 describe('observers', () => {
-  // Covers S155
   it('receive observations until they are deregistered', async () => {
     const { nodes, time, leader, others } = await startWithLeader(2);
     const received: string[] = [];
@@ -45,7 +44,6 @@ describe('observers', () => {
     expect(raft.fatal).toBeNull();
   });
 
-  // Covers S156
   it('receive every kind of observation with its fields', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     const [other] = others;
@@ -116,7 +114,6 @@ describe('observers', () => {
     expect(states).toEqual([{ kind: 'RaftState', state: RaftState.Shutdown }]);
   });
 
-  // Covers S157
   it('stall the node, including voting, while a blocking channel is full', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3);
     const [blocked, other] = others;
@@ -140,7 +137,6 @@ describe('observers', () => {
     await read;
   });
 
-  // Covers S157
   it('drop observations without stalling the node if a non-blocking channel is full', async () => {
     const { nodes, time, leader, others } = await startWithLeader(3);
     const channel = new Channel<Observation>(1);
@@ -157,7 +153,6 @@ describe('observers', () => {
     await nodes.close();
   });
 
-  // Covers S157
   it('each receive every observation once, even if registered twice', async () => {
     const { nodes, time, leader } = await startWithLeader(1);
     const channels = [new Channel<Observation>(9), new Channel<Observation>(9)];

@@ -219,13 +219,11 @@ function effectsOf({ list }: Effects): unknown[] {
 }
 
 describe('the AppendEntries term check', () => {
-  // Covers S101, S102
   it('rejects a stale term without changing state', () => {
     const sent = request([1, 2, 2, 2, 3, 3, 3, 4], 7, 1, { term: 4, commit: 8 });
     for (const role of Object.values(roles)) expect(check(role(), sent)).toBe('stale term');
   });
 
-  // Covers S102
   it('persists a higher term, steps down and processes the request', () => {
     const sent = request([1, 2, 2, 2, 3, 3, 3, 6], 7, 1, { term: 6, commit: 8 });
     for (const role of Object.values(roles)) {
@@ -236,7 +234,6 @@ describe('the AppendEntries term check', () => {
     }
   });
 
-  // Covers S102
   it('makes a candidate step down and process a request with the same term', () => {
     const sent = request([1, 2, 2, 2, 3, 3, 3, 5], 7, 1);
     const candidate = roles['pre-vote candidate']();
@@ -246,7 +243,6 @@ describe('the AppendEntries term check', () => {
 });
 
 describe('the AppendEntries consistency check', () => {
-  // Covers S104
   it.each([
     ['accepts a previous entry inside the snapshot', 2, 2, 'accepted'],
     ['accepts a previous entry inside the snapshot regardless of its term', 2, 1, 'accepted'],
@@ -264,7 +260,6 @@ describe('the AppendEntries consistency check', () => {
 });
 
 describe('AppendEntries', () => {
-  // Covers S106
   it.each<[string, number, number[], number[]]>([
     ['appends new entries', 7, [5, 5], [2, 3, 3, 3, 5, 5]],
     ['does not truncate the log for duplicates', 3, [2, 3], LOG],
@@ -281,7 +276,6 @@ describe('AppendEntries', () => {
     expect([...logOfNode(receiver).values()].slice(1)).toEqual(log);
   });
 
-  // Covers S106
   it.each([
     ['the last committed entry', 4, [4]],
     ['an entry below the commit index', 3, [3]],
@@ -294,7 +288,6 @@ describe('AppendEntries', () => {
 });
 
 describe('a follower’s commit index', () => {
-  // Covers S109
   it.each([
     ['does not decrease for a lower leaderCommit', 7, 0, 4, 5],
     ['advances to a leaderCommit within the matched prefix', 7, 0, 6, 6],
@@ -345,7 +338,7 @@ describe('exhaustive AppendEntries handling', () => {
 });
 
 describe('a storage error during AppendEntries', () => {
-  // Covers #163
+  // Go: hashicorp/raft#163
   it.each([
     ['while persisting the term', 'CurrentTerm', { term: 6 }],
     [

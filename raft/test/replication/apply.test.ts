@@ -23,7 +23,6 @@ import { AppendEntriesRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 
 describe('an accepted command', () => {
-  // Covers S55
   it('ignores its enqueue timeout, and fails when leadership is lost', async () => {
     const long = { heartbeatTimeout: 1000, electionTimeout: 1000, leaderLeaseTimeout: 1000 };
     const { nodes, time, leader, raft, others } = await startWithLeader(3, { config: long });
@@ -42,7 +41,6 @@ describe('an accepted command', () => {
     await nodes.close();
   });
 
-  // Covers S55
   it('takes only data and extensions from the caller’s log entry', async () => {
     const fsm = new ListFSM();
     const { nodes, time, raft } = await startWithLeader(1, { fsm });
@@ -72,7 +70,6 @@ describe('the bytes of a command', () => {
 });
 
 describe('the applied index', () => {
-  // Covers S66
   it('covers entries dispatched to the FSM, even if they are still being applied', async () => {
     const fsm = new ListFSM();
     const { nodes, time, leader, raft } = await startWithLeader(1, { fsm });
@@ -88,7 +85,7 @@ describe('the applied index', () => {
 });
 
 describe('a barrier', () => {
-  // Covers S61, test 33
+  // Go: TestRaft_Barrier
   it('waits for a hundred earlier commands, on every node', async () => {
     const { nodes, time, leader, raft } = await startWithLeader(3, { config: longerTimeouts });
     for (let i = 0; i < 100; i += 1) raft.apply(utf8(`${i}`));
@@ -99,7 +96,6 @@ describe('a barrier', () => {
     await nodes.close();
   });
 
-  // Covers S61
   it('returns no value, and fails when the node shuts down first', async () => {
     const fsm = new ListFSM();
     const { nodes, time, raft } = await startWithLeader(1, { fsm });
@@ -118,7 +114,7 @@ describe('a barrier', () => {
 });
 
 describe('many concurrent commands', () => {
-  // Covers test 30
+  // Go: TestRaft_ApplyConcurrent
   it('succeed and are applied in the same order on every node', async () => {
     const { nodes, time, raft } = await startWithLeader(3, { config: longerTimeouts });
     const futures = Array.from({ length: 100 }, (_, i) => raft.apply(utf8(`${i}`), 5000));
@@ -127,7 +123,7 @@ describe('many concurrent commands', () => {
     await nodes.close();
   });
 
-  // Covers S55, test 31
+  // Go: TestRaft_ApplyConcurrent_Timeout
   it('are rejected if they time out in the queue', async () => {
     const store = new HookedStore();
     const config = { commitTimeout: 1, maxCommandSize: 2 ** 27 };
@@ -151,7 +147,7 @@ describe('many concurrent commands', () => {
 });
 
 describe('AppendEntries with a higher term', () => {
-  // Covers S103, test 38
+  // Go: TestRaft_AppendEntry
   it.each([
     ['by its header', { rpcHeader: headerOf('b') }],
     ['by the deprecated field', { leader: utf8('b:1') }],
@@ -173,7 +169,7 @@ describe('AppendEntries with a higher term', () => {
 });
 
 describe('a log cache in front of a store that fails', () => {
-  // Covers test 39
+  // Go: TestRaft_CacheLogWithStoreError
   it('does not serve unpersisted entries, and the node recovers on restart', async () => {
     const nodes = new TestCluster();
     const { time } = nodes;
@@ -217,7 +213,7 @@ describe('a log cache in front of a store that fails', () => {
 });
 
 describe('a snapshot of a node that has applied nothing', () => {
-  // Covers S15, S144, S150, #638
+  // Go: hashicorp/raft#638
   it('is not taken, and not logged as a failure', async () => {
     const config = { snapshotThreshold: 0, snapshotInterval: 10, trailingLogs: 0 };
     const { nodes, time, leader, raft } = await startWithLeader(1, { config });

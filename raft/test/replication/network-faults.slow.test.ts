@@ -82,7 +82,7 @@ function applyMany({ raft }: TestNode, name: string, count: number, acknowledged
 }
 
 describe('five nodes', () => {
-  // Covers test 155
+  // Go: fuzzy/TestRaft_NoIssueSanity
   it('apply ten thousand commands', async () => {
     const nodes = await new TestCluster().start(5);
     const acknowledged: string[] = [];
@@ -94,7 +94,7 @@ describe('five nodes', () => {
     await nodes.close();
   });
 
-  // Covers test 156
+  // Go: fuzzy/TestRaft_SlowSendVote
   it('elect a leader despite delayed vote requests to two nodes', async () => {
     const nodes = await new TestCluster().start(5);
     delayVotes(nodes, 'requests', nodes.nodes.slice(0, 2));
@@ -103,7 +103,7 @@ describe('five nodes', () => {
     await expectWritten(nodes, writes);
   });
 
-  // Covers test 157
+  // Go: fuzzy/TestRaft_SlowRecvVote
   it('elect a leader despite delayed vote responses from three nodes', async () => {
     const nodes = await new TestCluster().start(5);
     delayVotes(nodes, 'replies', nodes.nodes.slice(0, 3));
@@ -112,7 +112,7 @@ describe('five nodes', () => {
     await expectWritten(nodes, writes);
   });
 
-  // Covers test 158
+  // Go: fuzzy/TestRaft_LeaderPartitions
   it('survive partitions that isolate each leader', async () => {
     const nodes = await new TestCluster().start(5);
     const random = seededRandom(1);
@@ -134,7 +134,7 @@ describe('five nodes', () => {
     await expectWritten(nodes, writes);
   });
 
-  // Covers test 163
+  // Go: fuzzy/TestRaft_FuzzyLeadershipTransfer
   it('keep acknowledged writes during leadership transfers', async () => {
     const nodes = await new TestCluster().start(5);
     const acknowledged: string[] = [];

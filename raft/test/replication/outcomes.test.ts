@@ -259,7 +259,6 @@ async function timesApplied({ nodes, time }: ClusterWithLeader): Promise<number>
 }
 
 describe('ApplyFuture.outcome', () => {
-  // Covers S166
   it.each(Object.entries(cases))(
     'is correct for a command that %s',
     async (_what, [make, ...expected]) => {
@@ -294,7 +293,6 @@ describe('ApplyFuture.outcome', () => {
 });
 
 describe('commands queued for the FSM', () => {
-  // Covers S143
   it('fail with an unknown outcome when the node shuts down', async () => {
     const fsm = new ListFSM();
     const { time, leader, raft } = await startWithLeader(1, { fsm });
@@ -316,7 +314,6 @@ describe('commands queued for the FSM', () => {
 });
 
 describe('a partitioned leader', () => {
-  // Covers S166
   it('reports the outcome of a lost write as unknown', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     nodes.isolate(leader);

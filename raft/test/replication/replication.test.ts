@@ -36,7 +36,7 @@ import {
 import { RaftState } from '../../state.ts';
 
 describe('a partitioned follower', () => {
-  // Covers test 32
+  // Go: TestRaft_BehindFollower
   it('catches up on 100 commands without a leader change', async () => {
     const { nodes, leader, others } = await startWithLeader(3);
     const [behind, other] = firstOf(others, 2);
@@ -51,7 +51,6 @@ describe('a partitioned follower', () => {
     await nodes.close();
   });
 
-  // Covers S88
   it('has separate failure counts for heartbeats and entries', () => {
     const { node } = newLeader();
     const peer = peerOf(node, 'b');
@@ -84,7 +83,6 @@ describe('a leader with a gap in its log', () => {
     return { node, first };
   }
 
-  // Covers S78
   it.each([
     ['before the gap', 1],
     ['at the start of the gap', 2],
@@ -103,7 +101,6 @@ describe('a leader with a gap in its log', () => {
     expect(effectsOfKind(out, 'sendSnapshot')).toHaveLength(1);
   });
 
-  // Covers S78
   it('sends entries to a follower whose log already covers the gap', () => {
     const { node, first } = withGap();
     const out = appendReplied(node, first, { success: false, lastLog: 9, noRetryBackoff: true });
@@ -112,7 +109,7 @@ describe('a leader with a gap in its log', () => {
 });
 
 describe('a pipeline that gets a rejection while another send is pending', () => {
-  // Covers S85, #612, #611
+  // Go: hashicorp/raft#612, hashicorp/raft#611
   it('is closed, and the follower still gets every entry', () => {
     const node = newNode();
     const { out: initialEffects } = elect(node);
@@ -144,7 +141,6 @@ describe('an RPC response', () => {
   const last = { lastLogIndex: 9, lastLogTerm: 9 };
   const rpcHeader = headerOf('b');
 
-  // Covers S99
   it.each<[string, MainInput, object]>([
     [
       'AppendEntries',
@@ -200,7 +196,6 @@ describe('an RPC response', () => {
 });
 
 describe('a follower that installs a snapshot', () => {
-  // Covers S100, S123
   it('keeps responding to heartbeats', async () => {
     const nodes = new TestCluster();
     const { time } = nodes;

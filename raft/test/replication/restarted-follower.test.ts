@@ -34,7 +34,7 @@ async function restart(
 }
 
 describe('a follower that is restarted', () => {
-  // Covers test 18
+  // Go: TestRaft_FollowerRemovalNoElection
   it('rejoins without an election', async () => {
     const cluster = await startWithLeader(3, { config: longerTimeouts });
     const { nodes, time, leader, raft, others } = cluster;
@@ -55,7 +55,7 @@ describe('a follower that is restarted', () => {
     await nodes.close();
   });
 
-  // Covers test 78
+  // Go: TestRaft_RestartFollower_LongInitialHeartbeat
   it.each([
     ['with the same timeouts', 50],
     ['with longer timeouts', 1000],
@@ -73,7 +73,7 @@ describe('a follower that is restarted', () => {
     await nodes.close();
   });
 
-  // Covers test 78
+  // Go: TestRaft_RestartFollower_LongInitialHeartbeat
   it('uses reloaded timeouts instead of those it started with', async () => {
     const cluster = await startWithLeader(3);
     const { nodes, time, leader, raft, others } = cluster;

@@ -5,21 +5,21 @@ import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';
 
 describe('verifyLeader', () => {
-  // Covers S67, test 34
+  // Go: TestRaft_VerifyLeader
   it('succeeds in a healthy three-server cluster', async () => {
     const { nodes, time, raft } = await startWithLeader(3);
     expect(await time.error(raft.verifyLeader())).toBeNull();
     await nodes.close();
   });
 
-  // Covers S67, test 35
+  // Go: TestRaft_VerifyLeader_Single
   it('succeeds immediately in a single-server cluster', async () => {
     const { nodes, time, raft } = await startWithLeader(1);
     expect(await time.error(raft.verifyLeader(), 1)).toBeNull();
     await nodes.close();
   });
 
-  // Covers S67, test 36
+  // Go: TestRaft_VerifyLeader_Fail
   it('fails if a follower has a higher term', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(2);
     const [follower] = firstOf(others, 1);
@@ -38,7 +38,7 @@ describe('verifyLeader', () => {
     await nodes.close();
   });
 
-  // Covers S69, test 37
+  // Go: TestRaft_VerifyLeader_PartialConnect
   it('succeeds while one of three servers is partitioned', async () => {
     const { nodes, time, raft, others } = await startWithLeader(3);
     nodes.isolate(firstOf(others, 1)[0]);
@@ -46,7 +46,6 @@ describe('verifyLeader', () => {
     await nodes.close();
   });
 
-  // Covers S69
   it('waits for an unreachable quorum until leadership is lost', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     nodes.isolate(...others);
@@ -58,7 +57,7 @@ describe('verifyLeader', () => {
 });
 
 describe('verifyLeader with an unreachable follower', () => {
-  // Covers S69, #291, #292
+  // Go: hashicorp/raft#291, hashicorp/raft#292
   it('does not leak pending requests', async () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     const [dead] = firstOf(others, 1);

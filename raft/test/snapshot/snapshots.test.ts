@@ -16,7 +16,7 @@ const cluster = (count: number, config = {}, Store = HookedStore) =>
   startWithLeader(count, () => ({ config, store: new Store() }));
 
 describe('a snapshot', () => {
-  // Covers S145, test 72
+  // Go: TestRaft_UserSnapshot
   it('fails if there are no new entries', async () => {
     const { nodes, time, leader, raft } = await cluster(1);
     expect(await time.error(raft.snapshot())).toBe(ErrNothingNewToSnapshot);
@@ -26,7 +26,7 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  // Covers S14, S148, test 67, test 68
+  // Go: TestRaft_SnapshotRestore, TestRaft_RestoreSnapshotOnStartup_Monotonic
   it.each([
     ['a regular store', HookedStore],
     ['a monotonic store', MonotonicStore],
@@ -54,7 +54,7 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  // Covers S142, test 69
+  // Go: TestRaft_SnapshotRestore_Progress
   it('logs 100 percent progress once restored', async () => {
     const { nodes, time, leader, raft } = await cluster(1);
     await applyMany(nodes, leader, 100);
@@ -73,7 +73,6 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  // Covers S146, S147
   it('can be taken again, unless the only new entry is a membership change', async () => {
     const { nodes, time, raft, leader } = await cluster(1);
     await applyMany(nodes, leader, 3);
@@ -112,7 +111,7 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  // Covers #86
+  // Go: hashicorp/raft#86
   it('catches up a slightly lagging follower even if the log is fully compacted', async () => {
     const { nodes, time, leader, raft, others } = await cluster(3, { trailingLogs: 0 });
     const [lagging] = others;
@@ -137,7 +136,7 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  // Covers S17, test 12
+  // Go: TestRaft_NoRestoreOnStart
   it('is not restored on startup with noSnapshotRestoreOnStart', async () => {
     const { nodes, time, leader, raft } = await cluster(1, { noSnapshotRestoreOnStart: true });
     await applyMany(nodes, leader, 100);
@@ -149,7 +148,7 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  // Covers S144, test 71
+  // Go: TestRaft_AutoSnapshot
   it('is taken automatically after enough new entries', async () => {
     const config = { snapshotInterval: 10, snapshotThreshold: 50, trailingLogs: 10 };
     const { nodes, time, leader } = await cluster(1, config);
@@ -159,7 +158,6 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  // Covers S144
   it('is taken automatically only once, even if it leaves an empty log', async () => {
     const config = { snapshotInterval: 10, snapshotThreshold: 50, trailingLogs: 0 };
     const { nodes, time, leader } = await cluster(1, config);
@@ -176,7 +174,6 @@ describe('a snapshot', () => {
     await nodes.close();
   });
 
-  // Covers S1, S140
   it('excludes commands applied while it is being persisted', async () => {
     const { nodes, time, leader, raft } = await cluster(1);
     const gate = new Gate();
@@ -199,7 +196,7 @@ describe.each([
   ['all optional capabilities', ExtendedHookedStore],
   ['no optional capabilities', HookedStore],
 ])('a follower that needs compacted entries, using stores with %s', (_, Store) => {
-  // Covers test 74, test 75
+  // Go: TestRaft_SendSnapshotFollower, TestRaft_SendSnapshotAndLogsFollower
   it.each([
     ['no entries', 0],
     ['100 entries', 100],
@@ -237,7 +234,6 @@ async function behindSnapshot() {
 }
 
 describe('snapshot installation', () => {
-  // Covers S120, S163
   it('does not delay the follower’s shutdown', async () => {
     const { nodes, time, leader, away: lagging } = await behindSnapshot();
     const disk = new Gate();
@@ -261,7 +257,6 @@ describe('snapshot installation', () => {
     await nodes.close();
   });
 
-  // Covers S123
   it('does not trigger an election, however long it takes', async () => {
     const { nodes, time, leader, fsm } = await behindSnapshot();
     const restore = fsm.restore.bind(fsm);

@@ -33,7 +33,7 @@ describe('Raft.restore', () => {
     ),
   );
 
-  // Covers test 73
+  // Go: TestRaft_UserRestore
   it.each(cases)(
     'restores at offset $offset, other cluster: $elsewhere, monotonic: $monotonic',
     async ({ offset, elsewhere, monotonic }) => {

@@ -79,7 +79,6 @@ function blockRestore({ fsm }: TestNode): Gate {
 }
 
 describe('a successful restore', () => {
-  // Covers S153
   it('preserves the membership and survives a restart', async () => {
     const { cluster, time, leader, raft } = await started();
     await time.result(raft.restore(metaOf(NEW), bytesOf(NEW)));
@@ -117,7 +116,6 @@ describe('a successful restore', () => {
     await cluster.close();
   });
 
-  // Covers S153
   it('aborts in-flight commands', async () => {
     const { cluster, time, raft, others } = await started();
     const disk = new Gate();
@@ -205,7 +203,6 @@ describe('a restore by a deposed leader', () => {
 });
 
 describe('a restore that fails', () => {
-  // Covers S153
   it.each<[string, Partial<SnapshotMeta>, AsyncIterable<Uint8Array>]>([
     ["failed to write snapshot, size didn't match (15 != 16)", { size: 16 }, bytesOf(NEW)],
     ["failed to write snapshot, size didn't match (7 != 3)", { size: 3 }, bytesOf(NEW)],
@@ -228,7 +225,6 @@ describe('a restore that fails', () => {
     await cluster.close();
   });
 
-  // Covers S153
   it.each<[string, (node: TestNode, disk: Gate) => void]>([
     [
       'failed to create snapshot: bad disk',
@@ -298,7 +294,6 @@ describe('a restore that fails', () => {
     await cluster.close();
   });
 
-  // Covers S153
   it('stops the node if the FSM can restore neither the backup nor its previous state', async () => {
     const { cluster, time, leader, raft } = await started(1);
     if (leader.fsm instanceof ListFSM) leader.fsm.restore = () => Promise.reject(new Error('no'));
@@ -310,7 +305,6 @@ describe('a restore that fails', () => {
 });
 
 describe('a restore request', () => {
-  // Covers S152
   it('is rejected by a follower without consuming the reader', async () => {
     const { cluster, time, others } = await started();
     const bytes = bytesOf(NEW);
@@ -323,7 +317,6 @@ describe('a restore request', () => {
     await cluster.close();
   });
 
-  // Covers S152
   it('never runs after it times out in the queue', async () => {
     const { cluster, time, leader, raft } = await started();
     const fsm = blockRestore(leader);
@@ -338,7 +331,6 @@ describe('a restore request', () => {
     await cluster.close();
   });
 
-  // Covers S163
   it('fails with ErrRaftShutdown during and after shutdown', async () => {
     const { cluster, time, raft } = await started(1);
     const gate = new Gate();
