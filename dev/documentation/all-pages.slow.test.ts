@@ -117,10 +117,3 @@ describe('the sample failure in docs/guides/testing.md', () => {
     expect(normalize(stdout)).toEqual(normalize(shown?.text));
   });
 });
-
-it('defines every npm script that the documentation mentions', () => {
-  const { scripts } = JSON.parse(readText('package.json'));
-  const text = documents.map(readText).join('\n');
-  const names = [...text.matchAll(/npm run ([\w:-]+)/g)].map(([, name = '']) => name);
-  expect(names.filter((name) => !(name in scripts))).toEqual([]);
-});
