@@ -4,7 +4,6 @@ import { defaultRows, extraRows } from './plan/rows.ts';
 /** Subcommands load lazily, because some need large packages. */
 const COMMANDS = new Map<string, () => Promise<{ run(args: string[]): void | Promise<void> }>>([
   ['publish', () => import('./report/publish.ts')],
-  ['profile', () => import('./profile/main.ts')],
   ['instructions', () => import('./instructions/count.ts')],
 ]);
 
@@ -14,7 +13,6 @@ const ROWS = [...defaultRows(1), ...extraRows(1)].map(
 
 const USAGE = `npm run bench -- [OPTIONS]          compares quorate with hashicorp/raft and etcd
 npm run bench -- publish [FILE]     writes the last full run, or FILE, to the docs
-npm run bench -- profile [OPTIONS]  profiles CPU usage for each row; needs perf and root
 npm run bench -- instructions       counts instructions per write with Valgrind; --record saves them
 
   --only ID    only this row, such as heap/4k, or this group, such as heap; may be repeated
