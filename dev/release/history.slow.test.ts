@@ -22,7 +22,7 @@ it('finds the last release by tag, falling back to 1.0.0-rc.2', async (context) 
   const final = commit('final');
   commit('later');
   expect(lastRelease(directory).commit).toBe(RC2_COMMIT);
-  git(['update-ref', 'refs/tags/v1.0.0-rc.1', candidate], directory);
+  git(['update-ref', 'refs/tags/v1.0.0-rc.2', candidate], directory);
   git(['update-ref', 'refs/tags/v1.0.0', final], directory);
   expect(lastRelease(directory).commit).toBe(final);
   git(['tag', 'v1.1.0'], directory);

@@ -8,7 +8,6 @@ import { wrapError } from '../errors.ts';
 import { checkResponses, type FSMSnapshot } from '../ports/fsm.ts';
 import type { Log, MaybePromise } from '../ports/log.ts';
 import { copyValue } from './copy-value.ts';
-import { gunzipIfCompressed } from './gunzip.ts';
 import { type Codec, readItems } from './item-frames.ts';
 import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
 import { type StateItem, stateItemOf } from './state-item.ts';
@@ -143,7 +142,7 @@ export class TypedValues<Command, Item> {
   }
 
   #decode(reader: AsyncIterable<Uint8Array>): AsyncIterable<unknown> {
-    return readItems(gunzipIfCompressed(reader), this.#codec, this.slicer.start());
+    return readItems(reader, this.#codec, this.slicer.start());
   }
 
   #parseItem(value: unknown): Item {

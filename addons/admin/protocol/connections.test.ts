@@ -127,18 +127,6 @@ describe('RequestServer with invalid input', () => {
     expect(await call(1)).toBe('fine');
   });
 
-  it('tells a client with an older protocol version to upgrade', async () => {
-    const { socket, warnings } = await open(async () => 'fine');
-    const responses = new FrameReader(maxRequestBytes);
-    const client = socket().on('data', (chunk: Buffer) => responses.push(chunk));
-    client.write(Uint8Array.of(PROTOCOL_HEADER, 1, ...encodeFrame({ id: 1, kind: 1, body: 1 })));
-    await waitForClose(client);
-    const message = expect.stringContaining('got 1: upgrade the calling CLI or replica');
-    const body = { code: 'ERR_UNSUPPORTED_PROTOCOL', message };
-    expect([...responses.take()]).toMatchObject([{ id: 1, kind: 255, body }]);
-    expect(warnings).toEqual([message]);
-  });
-
   it('evicts the least recently used connection at the connection limit', async () => {
     const { call, socket } = await open(async () => 'fine');
     const first = socket();

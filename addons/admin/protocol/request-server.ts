@@ -3,7 +3,7 @@ import { rateLimitLogs } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
-import { asError, codeOf, hasCode } from '../../../raft/internal.ts';
+import { asError, codeOf } from '../../../raft/internal.ts';
 import type { StreamConnection, StreamHandler, StreamLayer } from '../../../transport/index.ts';
 import {
   AcceptLoop,
@@ -120,8 +120,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     try {
       this.#frames.push(this.#stripVersion(chunk));
     } catch (error) {
-      if (hasCode(error, 'ERR_UNSUPPORTED_PROTOCOL')) this.#rejectOldClient(asError(error));
-      else this.#closeWithWarning(asError(error));
+      this.#closeWithWarning(asError(error));
       return;
     }
     this.#startRequests();
@@ -202,13 +201,6 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     this.#hasReadVersion = true;
     if (chunk[0] === PROTOCOL_VERSION) return chunk.subarray(1);
     const format = 'the request protocol';
-    if ((chunk[0] ?? 0) < PROTOCOL_VERSION) {
-      const text = `expected version ${PROTOCOL_VERSION} of ${format}, got ${chunk[0]}`;
-      throw new RaftError(
-        'ERR_UNSUPPORTED_PROTOCOL',
-        `${text}: upgrade the calling CLI or replica`,
-      );
-    }
     throw unknownVersion('ERR_MALFORMED_MESSAGE', format, PROTOCOL_VERSION, chunk[0]);
   }
 
@@ -247,15 +239,6 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     this.#isClosed = true;
     this.#stream.end();
     void this.#stream.closed.then(() => this.#limits.remove(this.#usage));
-  }
-
-  /** Fails the client's first request, because the CLI mistakes a silent close for a Go server. */
-  #rejectOldClient(error: Error): void {
-    const { remoteAddress: from } = this.#stream;
-    this.#options.logger.warn({ from, error }, 'rejected a connection from an older release');
-    const body = { code: 'ERR_UNSUPPORTED_PROTOCOL', message: error.message };
-    this.#stream.write(encodeFrame({ id: 1, kind: ResponseKind.Error, body }));
-    this.#end();
   }
 
   #closeWithWarning(error: Error): void {

@@ -27,26 +27,22 @@ export const HEALTH_PROBE_TIMEOUT_MS = 2000;
 
 const UNKNOWN = 'the target is not in the configuration of the sender yet';
 
-const readReplica = objectOf<ReplicaHealthCheck>(
-  {
-    callError: orNull(readPrintable),
-    expectedVoters: assertFiniteNumber,
-    bootstrap: assertBoolean,
-    peers: listOf(
-      objectOf<ReplicaHealthCheck['peers'][number]>({ id: readPrintable, address: readPrintable }),
-    ),
-    workers: assertFiniteNumber,
-    machines: listOf(
-      objectOf<MachineVersion>({
-        name: readPrintable,
-        supported: assertFiniteNumber,
-        activeVersion: assertFiniteNumber,
-      }),
-    ),
-  },
-  // 1.0.0-rc.1 does not have this option.
-  { bootstrap: true },
-);
+const readReplica = objectOf<ReplicaHealthCheck>({
+  callError: orNull(readPrintable),
+  expectedVoters: assertFiniteNumber,
+  bootstrap: assertBoolean,
+  peers: listOf(
+    objectOf<ReplicaHealthCheck['peers'][number]>({ id: readPrintable, address: readPrintable }),
+  ),
+  workers: assertFiniteNumber,
+  machines: listOf(
+    objectOf<MachineVersion>({
+      name: readPrintable,
+      supported: assertFiniteNumber,
+      activeVersion: assertFiniteNumber,
+    }),
+  ),
+});
 
 /** Asks a server to probe its links to the given members and report its progress. */
 export const HEALTH_CHECK: AdminRequest<readonly ServerID[], HealthCheck> = {
