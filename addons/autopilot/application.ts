@@ -4,7 +4,11 @@ import { checkComponents, RaftState } from '../../raft/internal.ts';
 import type { AutopilotConfig } from './config.ts';
 import type { AutopilotServer, AutopilotState, ServerStats } from './servers.ts';
 
-/** The callbacks that connect autopilot to your application. Go: `ApplicationIntegration`. */
+/**
+ * The callbacks that connect autopilot to your application. Go: `ApplicationIntegration`.
+ *
+ * @experimental
+ */
 export interface ApplicationIntegration {
   /** Returns the autopilot settings. Called before each round, so they can change at runtime. */
   autopilotConfig(): Partial<AutopilotConfig>;
@@ -34,6 +38,8 @@ export interface ApplicationIntegration {
  *
  * @param raft the local node
  * @param clock the node's clock. Default: the system clock
+ *
+ * @experimental
  */
 export function serverStats(raft: RaftNode, clock: Clock = systemClock): ServerStats {
   checkComponents({ raft });

@@ -28,7 +28,11 @@ import { type AutopilotParts, LeaderLoop } from './leader-loop.ts';
 import { type Promoter, StablePromoter } from './promoter.ts';
 import type { AutopilotState, ServerHealth } from './servers.ts';
 
-/** Options of {@link newAutopilot}. Go: `Option`. */
+/**
+ * Options of {@link newAutopilot}. Go: `Option`.
+ *
+ * @experimental
+ */
 export interface AutopilotOptions {
   /** Chooses the voters and the leader. Default: a {@link StablePromoter}. */
   readonly promoter?: Promoter;
@@ -45,6 +49,8 @@ export interface AutopilotOptions {
 /**
  * Promotes new servers to voters once they are stable, and removes dead servers. Create one on
  * every server with {@link newAutopilot}; only the leader's is active. Go: `Autopilot`.
+ *
+ * @experimental
  */
 export class Autopilot {
   readonly #parts: AutopilotParts;
@@ -245,6 +251,8 @@ function quorumAtRisk(): RaftError {
  * @param app reports which servers are alive and their replication progress
  * @returns an autopilot to `start()`, and to `stop()` before the process exits. Throws
  *   `ERR_INVALID_ARGUMENT` if an interval is not positive
+ *
+ * @experimental
  */
 export function newAutopilot(
   raft: RaftNode,

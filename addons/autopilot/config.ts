@@ -1,6 +1,10 @@
 import { invalidConfig } from '../../internal/checks.ts';
 
-/** Autopilot's cleanup policy and health thresholds. Go: `Config`. */
+/**
+ * Autopilot's cleanup policy and health thresholds. Go: `Config`.
+ *
+ * @experimental
+ */
 export interface AutopilotConfig {
   /**
    * Whether to remove dead servers: those that the application does not report as alive and that do

@@ -28,6 +28,7 @@
  * voters: 1
  * ```
  *
+ * @experimental
  * @packageDocumentation
  */
 export { type ApplicationIntegration, serverStats } from './application.ts';

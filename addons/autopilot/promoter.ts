@@ -6,6 +6,8 @@ import type { AutopilotState, ServerState } from './servers.ts';
 /**
  * The changes that a {@link Promoter} requests. Servers that already have the requested role are
  * ignored. Go: `RaftChanges`.
+ *
+ * @experimental
  */
 export interface RaftChanges {
   /** The servers to promote to voters. Default: none. */
@@ -19,6 +21,8 @@ export interface RaftChanges {
 /**
  * Chooses the voters and the leader. Autopilot decides when to apply the changes, and skips any
  * that would risk the quorum. Go: `Promoter`.
+ *
+ * @experimental
  */
 export interface Promoter {
   /** Returns the desired changes. Called on the leader during each reconciliation. */
@@ -33,6 +37,8 @@ export interface Promoter {
 
 /**
  * Promotes every stable server, and never demotes or transfers leadership. Go: `StablePromoter`.
+ *
+ * @experimental
  */
 export class StablePromoter implements Promoter {
   /** Returns all stable non-voters as promotions. */

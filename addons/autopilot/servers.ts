@@ -3,10 +3,16 @@ import type { NodeStatus, ServerAddress, ServerID } from '../../index.ts';
 /**
  * A server's liveness according to the application, for example from gossip. Autopilot assigns
  * `unknown` to members missing from `knownServers()`. Go: `NodeStatus`.
+ *
+ * @experimental
  */
 export type AutopilotNodeStatus = 'alive' | 'failed' | 'left' | 'unknown';
 
-/** A server, as the application sees it. Go: `Server`. */
+/**
+ * A server, as the application sees it. Go: `Server`.
+ *
+ * @experimental
+ */
 export interface AutopilotServer {
   /** The Raft server ID. */
   readonly id: ServerID;
@@ -20,13 +26,21 @@ export interface AutopilotServer {
   readonly meta?: Readonly<Record<string, string>>;
 }
 
-/** A server's replication progress. Go: `ServerStats`. */
+/**
+ * A server's replication progress. Go: `ServerStats`.
+ *
+ * @experimental
+ */
 export interface ServerStats extends Pick<NodeStatus, 'lastTerm' | 'lastIndex'> {
   /** Milliseconds since the server last heard from the leader; negative if it never has. */
   readonly lastContact: number;
 }
 
-/** Whether a server is healthy, and since when. Go: `ServerHealth`. */
+/**
+ * Whether a server is healthy, and since when. Go: `ServerHealth`.
+ *
+ * @experimental
+ */
 export interface ServerHealth {
   /** True if the server is alive and within `lastContactThreshold` and `maxTrailingLogs`. */
   readonly healthy: boolean;
@@ -34,7 +48,11 @@ export interface ServerHealth {
   readonly stableFor: number;
 }
 
-/** A member of the cluster. Go: `ServerState`. */
+/**
+ * A member of the cluster. Go: `ServerState`.
+ *
+ * @experimental
+ */
 export interface ServerState {
   /** The server, with the address that Raft uses. */
   readonly server: AutopilotServer;
@@ -48,7 +66,11 @@ export interface ServerState {
   readonly health: ServerHealth;
 }
 
-/** The cluster state computed by the leader's autopilot. Go: `State`. */
+/**
+ * The cluster state computed by the leader's autopilot. Go: `State`.
+ *
+ * @experimental
+ */
 export interface AutopilotState {
   /** True if every server is healthy. */
   readonly healthy: boolean;
