@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DocumentReflection, type IndexEvent, type RouterTarget, Slugger } from 'typedoc';
-import { KEYWORDS } from './contents.ts';
+import { KEYWORDS, RESULT_TITLES } from './contents.ts';
 import type { GoNames } from './go-names.ts';
 import type { Guide } from './guides.ts';
 import { ROW_NAME } from './links.ts';
@@ -38,7 +38,7 @@ export function sections(markdown: string): SearchTarget[] {
  * its title starts with the query, and readers search for the task rather than the whole question.
  */
 function resultTitle(heading: string): string {
-  return heading.replace(
+  return (RESULT_TITLES[heading] ?? heading).replace(
     /^How do I (.)(.*)\?$/,
     (_, initial: string, rest: string) => initial.toUpperCase() + rest,
   );

@@ -57,13 +57,22 @@ it.each([
   ['single node', 'faq'],
   ['change IP address', 'faq'],
   ['find leader', 'faq'],
-  ['disk full', 'operations/troubleshooting'],
   ['rolling upgrade', 'operations/upgrading'],
   ['clock skew', 'concepts/failure-modes'],
   ['joint consensus', 'concepts/non-goals'],
   ['leader priority', 'concepts/non-goals'],
 ])('answers a search for "%s" with %s as the first result', async (phrase, expected) => {
-  expect(await firstResult(phrase)).toBe(`docs/${expected}.html`);
+  expect(await firstPage(phrase)).toBe(`docs/${expected}.html`);
+});
+
+it.each([
+  ['rolling restart', 'faq.html#does-a-rolling-restart-cause-downtime'],
+  ['cluster size', 'faq.html#what-cluster-size-do-i-need'],
+  ['disk full', 'operations/troubleshooting.html#the-disk-is-full'],
+  ['no leader', 'faq.html#why-is-there-no-leader-or-why-is-it-flapping'],
+  ['slow apply', 'faq.html#can-a-slow-command-cause-an-election'],
+])('answers a search for "%s" with the section %s', async (phrase, expected) => {
+  expect(await firstResult(phrase)).toBe(`docs/${expected}`);
 });
 
 it.each([
@@ -71,10 +80,14 @@ it.each([
   ['newRaft', 'functions/quorate.newRaft.html'],
   ['ERR_OUTCOME_UNKNOWN', 'docs/reference/errors.html'],
 ])('answers a search for the identifier %s with %s', async (name, expected) => {
-  expect(await firstResult(name)).toBe(expected);
+  expect(await firstPage(name)).toBe(expected);
 });
 
-/** Returns the path of the page that the first search result links to. */
+async function firstPage(query: string): Promise<string> {
+  return (await firstResult(query)).replace(/#.*/, '');
+}
+
+/** Returns the path and anchor that the first search result links to. */
 async function firstResult(query: string): Promise<string> {
   await page.evaluate(`document.querySelector('#tsd-search-results').replaceChildren()`);
   // TypeDoc ignores input until its index has loaded, so repeat the query. The polling interval
@@ -87,9 +100,7 @@ async function firstResult(query: string): Promise<string> {
     input.dispatchEvent(new Event('input'));
   })()`;
   const result = await page.waitForFunction(search, { polling: 300 });
-  return String(await result.jsonValue())
-    .slice(siteURL.length + 1)
-    .replace(/#.*/, '');
+  return String(await result.jsonValue()).slice(siteURL.length + 1);
 }
 
 it.each([
