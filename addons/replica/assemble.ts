@@ -148,8 +148,7 @@ function isInitialVoter({ join, discover }: AnyOptions): boolean {
 function isVoter(options: AnyOptions, platform: Platform): boolean {
   const votes = options.voter ?? platform.isVoter;
   if (votes || !isInitialVoter(options)) return votes;
-  const why = 'only voters can bootstrap a cluster';
-  throw invalidConfig(`set either join or voter: true: ${why}`);
+  throw invalidConfig('a non-voter cannot bootstrap a cluster: set join, or set voter to true');
 }
 
 /** Resolves this replica's identity and config. Throws for invalid options before any I/O. */

@@ -114,7 +114,7 @@ describe('a replica with a custom store and stream layer', () => {
     );
     await expect(browser.startReplica({ ...voter, store })).rejects.toThrow('a stream layer');
     const alone = browser.startReplica({ cluster: 'test', id: 'a', peers, machine, stream, store });
-    await expect(alone).rejects.toThrow('only voters can bootstrap a cluster');
+    await expect(alone).rejects.toThrow('a non-voter cannot bootstrap a cluster');
   });
 });
 

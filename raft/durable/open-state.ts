@@ -6,7 +6,7 @@ type Chunks = AsyncIterable<Uint8Array>;
 
 /** Options for opening a full snapshot. */
 export interface FullSnapshotOptions {
-  /** Transforms the stream, both when it is measured and when it is read. */
+  /** Transforms the snapshot's bytes. Runs twice: to compute the size, and to read the data. */
   readonly convert?: ((chunks: Chunks) => Chunks) | undefined;
   /** Polled while the snapshot's size is measured. Returning false aborts the measurement. */
   readonly isWanted?: () => boolean;

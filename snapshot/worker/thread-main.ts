@@ -65,7 +65,7 @@ export const load: ThreadTasks['load'] = async (module) => {
 };
 
 export const build: ThreadTasks['build'] = async (task) => {
-  assert(createFSM !== undefined, 'the FSM module is loaded before the first build');
+  assert(createFSM !== undefined, 'a build was requested before the FSM module was loaded');
   const main = new StreamClient(task.port);
   const sink = new BuildOutput(task.sinkID, task.outputPath, main);
   try {

@@ -235,8 +235,8 @@ export class LockTable
   }
 
   /**
-   * A request does not renew its lease. A process that sends requests but no longer applies the log
-   * never sees its grant, and would block the queue forever.
+   * A request must not renew its lease. Otherwise, a process that has stopped applying the log
+   * could keep a lock that it does not know it holds.
    */
   #request({ id, name, mode, ifAvailable, lease, opens }: RequestCommand, log: Log): boolean {
     if (opens !== null && !this.#leases.has(lease)) {

@@ -35,7 +35,7 @@ async function tryStartOn({ cluster }: FaultContext, id: string, directory: stri
 }
 
 /** Simulates a torn copy, in which the end of the file is newer than the beginning. */
-async function tear(
+async function makeTornCopy(
   { clients, random }: FaultContext,
   copy: string,
   source: string,
@@ -67,7 +67,11 @@ export const secondProcess: ProcessFault = async (context) => {
   const { state } = await cluster.request(id, 'state');
   if (state === 'Shutdown')
     throw new InvariantError('exclusive-data-directory', `${id} has stopped`);
-  await tear(context, path.join(copy, 'raft', DATA_FILE), path.join(directory, 'raft', DATA_FILE));
+  await makeTornCopy(
+    context,
+    path.join(copy, 'raft', DATA_FILE),
+    path.join(directory, 'raft', DATA_FILE),
+  );
   const copyFailure = await tryStartOn(context, id, copy);
   note(
     `a copy of ${id} ${copyFailure === null ? 'started' : `was rejected: ${copyFailure.message.trim()}`}`,

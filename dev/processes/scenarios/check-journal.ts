@@ -88,7 +88,7 @@ function* checkOnce(journal: readonly Line[], runs: readonly Run[]): Generator<s
     const [last] = runs.filter((run) => run.lock === lock).sort((a, b) => b.token - a.token);
     const isDone = last?.ended?.isWhole === true && last.endMs <= atMs;
     if (!isDone || (token !== null && token !== last.token)) {
-      yield `not done: ${lock} resolved in ${process} before its last run completed`;
+      yield `not done: once(${lock}) resolved in process ${process} before the job had finished`;
     }
   }
 }

@@ -69,8 +69,9 @@ export class Outbound {
 
   /**
    * Checks whether a server responds to vote requests. Versions before raft 1.7.0 close the
-   * connection on a pre-vote, but so does a crashing server, or a proxy whose backend is down. Of
-   * these, only an old server responds to this probe, which is harmless because its term is stale.
+   * connection on a pre-vote, but so does a crashing server, or a proxy whose backend is down.
+   * Only an old server responds to a RequestVote as well. The request has term 0, so it cannot win
+   * a vote.
    */
   async #respondsToVotes(
     { id, address }: PeerName,

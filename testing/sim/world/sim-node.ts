@@ -98,7 +98,8 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   get lastContactMs(): number | null {
     const heard = this.raft?.lastContact() ?? null;
     if (heard === null || this.#process === null) return null;
-    // The node's result stays the same when the wall clock jumps, so convert each contact once.
+    // `lastContact()` is a wall-clock time, and that clock can jump. Convert it to virtual time
+    // once per contact.
     if (this.#contact?.wallMs !== heard.getTime()) {
       const agoMs = this.#process.wallTime().getTime() - heard.getTime();
       this.#contact = { wallMs: heard.getTime(), atMs: this.world.scheduler.nowMs - agoMs };

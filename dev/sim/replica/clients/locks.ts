@@ -77,7 +77,7 @@ export function request(client: Client, name = client.run.oneOf(client.run.names
  * renewal can mask a missed notification. A dead holder would keep such a lock past the end of the
  * run, so each name gets only these two requests, which abort when the clients stop.
  */
-export function handOver(client: Client, others: readonly Client[]): void {
+export function requestContendedLocks(client: Client, others: readonly Client[]): void {
   const { run, incarnation } = client;
   for (const other of others) {
     const name = `of ${run.newID(incarnation.id)}`;

@@ -13,7 +13,7 @@ import { durableJournal } from './durable-journal.ts';
 import { makeInvalidCall } from './invalid-calls.ts';
 import { Journal, type JournalFaults } from './journal.ts';
 import { Listeners } from './listeners.ts';
-import { handOver, once, request, requestForBurst, singleton } from './locks.ts';
+import { once, request, requestContendedLocks, requestForBurst, singleton } from './locks.ts';
 import { checkGuarantees } from './model/guarantees.ts';
 import { type Incarnation, isServing, type Key, NEVER, newIncarnation } from './model/history.ts';
 import { hasStarted } from './model/lock-attempts.ts';
@@ -308,7 +308,10 @@ function drawActions(run: RunState, othersOf: (client: Client) => Client[]): Act
     [7, (client) => request(client)],
     [1, (client) => burst(() => request(client, 'x'))],
     // If a long-TTL holder crashes, the log never goes idle, so a third of the runs omit this.
-    [run.oneOf([0, 4, 4]), (client) => run.isWindingDown || handOver(client, othersOf(client))],
+    [
+      run.oneOf([0, 4, 4]),
+      (client) => run.isWindingDown || requestContendedLocks(client, othersOf(client)),
+    ],
     [2, query],
     [2, singleton],
     [5, once],
