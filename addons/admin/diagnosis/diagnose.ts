@@ -25,6 +25,11 @@ const UNHEALTHY_ROLE_LABELS: Partial<Record<Condition, string>> = {
   'address-taken': 'FOREIGN',
 };
 
+/** Compares digits as numbers, so that node2 comes before node10. */
+function byID(one: CheckedServer, other: CheckedServer): number {
+  return one.id.localeCompare(other.id, 'en', { numeric: true });
+}
+
 function roleOf({ leader, reference }: ProgressView, server: CheckedServer): string {
   if (server.hasDiverged) return 'DIVERGED';
   const bad = UNHEALTHY_ROLE_LABELS[server.condition];
@@ -60,9 +65,11 @@ function rowOf(cluster: ProgressView, server: CheckedServer): ServerRow {
 
 /** Uses the highest active version, because a lagging replica may not have seen an upgrade yet. */
 function machinesOf({ servers }: ProgressView): MachineRow[] {
-  const replicas = servers.flatMap(({ id, healthCheck }) =>
-    healthCheck?.replica ? { id, machines: healthCheck.replica.machines } : [],
-  );
+  const replicas = servers
+    .toSorted(byID)
+    .flatMap(({ id, healthCheck }) =>
+      healthCheck?.replica ? { id, machines: healthCheck.replica.machines } : [],
+    );
   const all = replicas.flatMap(({ machines }) => machines);
   return [...new Set(all.map(({ name }) => name))].sort().map((name) => ({
     name,
@@ -129,7 +136,7 @@ export function diagnoseCluster(input: DiagnosisInput): Diagnosis {
     configurationIndex: reference?.configurationIndex ?? 0,
     commitLatencyMs: leader?.status?.commitLatencyMs ?? null,
     failureTolerance: counts.voters === 0 || health === 'UNKNOWN' ? null : Math.max(mayFail, 0),
-    servers: servers.map((server) => rowOf(cluster, server)),
+    servers: servers.toSorted(byID).map((server) => rowOf(cluster, server)),
     machines: machinesOf(cluster),
     disklessWorkers:
       leader?.healthCheck?.replica?.workers ?? (reference?.isReplica === false ? 0 : null),
