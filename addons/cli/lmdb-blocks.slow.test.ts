@@ -153,6 +153,9 @@ describe('a corrupt block', () => {
     expect(lines.slice(2)).toEqual([
       expect.stringContaining(`data.mdb, indexes ${range}: `),
       expect.stringMatching(/^do: Do not start/),
+      expect.stringMatching(/^do: If this is the only voter/),
+      expect.stringMatching(/^do: If a majority/),
+      expect.stringMatching(/^do: Otherwise.*quorate reset/s),
     ]);
     await expect(start('a')).rejects.toMatchObject({
       code: 'ERR_STORE_CORRUPT',
@@ -188,8 +191,13 @@ describe('a corrupt block', () => {
       const servers = [];
       for (const id of ['a', 'b', 'c']) servers.push({ id, address: await freeAddress() });
       await write({ corrupt: 12, snapshot }, servers);
-      const result = await quorate('recover', data, '--yes');
-      expect([result.code, result.out + result.err]).toEqual([code, expect.stringContaining(text)]);
+      for (const flag of ['--yes']) {
+        const result = await quorate('recover', data, flag);
+        expect([result.code, result.out + result.err]).toEqual([
+          code,
+          expect.stringContaining(text),
+        ]);
+      }
     },
   );
 

@@ -10,7 +10,8 @@ import { NEEDED_SNAPSHOT, writeRecord } from '../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
-import { REMEDIES } from '../admin/stored/findings.ts';
+import { labelAdvice } from '../admin/diagnosis/advice.ts';
+import { remedyAdvice } from '../admin/stored/findings.ts';
 import { verify } from './verify.ts';
 
 const SECTOR_BYTES = 512;
@@ -65,7 +66,8 @@ it.each([
     const file = join(path, 'log', name);
     const at = (corruptIndex - 1) * SECTOR_BYTES + 48;
     await writeFile(file, (await readFile(file)).fill(0xff, at, at + 1));
-    expect((await verify(directory)).lines.at(-1)).toBe(`do: ${REMEDIES[remedy]}`);
+    const advice = remedyAdvice(remedy, false).map(labelAdvice);
+    expect((await verify(directory)).lines.slice(-advice.length)).toEqual(advice);
   },
 );
 
@@ -93,6 +95,7 @@ it.each([
     const sink = await snapshots.create(1, index, 1, voters('a'), 1, newInmemTransport('a')[1]);
     await sink.close();
     await writeFile(join(directory, 'snapshots', sink.id(), 'state.bin'), 'corrupt');
-    expect((await verify(directory)).lines.at(-1)).toBe(`do: ${REMEDIES[remedy]}`);
+    const advice = remedyAdvice(remedy, false).map(labelAdvice);
+    expect((await verify(directory)).lines.slice(-advice.length)).toEqual(advice);
   },
 );

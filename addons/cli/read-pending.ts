@@ -1,5 +1,7 @@
 import { QUORATE } from '../../internal/text.ts';
 import { RECOVERY } from '../../raft/internal.ts';
+import { procedure } from '../admin/diagnosis/advice.ts';
+import type { Advice } from '../admin/diagnosis/diagnosis-types.ts';
 import type { DataPaths } from '../admin/stored/data-paths.ts';
 import { listSnapshots } from '../admin/stored/read-snapshots.ts';
 import { readStoredRecord } from '../admin/stored/read-store.ts';
@@ -7,7 +9,7 @@ import { readStoredRecord } from '../admin/stored/read-store.ts';
 /** An operation that will run at the next start, with advice for the operator. */
 export interface Pending {
   readonly what: string;
-  readonly advice: readonly string[];
+  readonly advice: readonly Advice[];
 }
 
 /** A server cannot start on a directory in this state. */
@@ -19,7 +21,11 @@ export const UNFINISHED_RESTORE: Pending = {
 const RESTORE: Pending = {
   what: 'A restore is pending in this directory: the next start creates a new cluster from the backup.',
   advice: [
-    'if the old cluster is gone, start this replica, then reset and start the others',
+    procedure('if the old cluster is gone', [
+      'start this replica',
+      'reset the other replicas',
+      'start the other replicas',
+    ]),
     `if the old cluster works, discard the backup so this replica can join: ${QUORATE} reset DIR`,
   ],
 };

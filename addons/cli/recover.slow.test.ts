@@ -101,7 +101,7 @@ describe('quorate recover', () => {
     expect(await run('a', ['--accept-data-loss', oldID])).toMatch(/^1: .*last run.*restore threw/s);
     await expect(start()).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
 
-    const advice = `To recover without entries \\d+ to \\d+, add --accept-data-loss ${oldID}$`;
+    const advice = `to recover without entries \\d+ to \\d+, add --accept-data-loss ${oldID}$`;
     expect(await run('a', ['--yes'])).toMatch(new RegExp(`^1: bad: .*${advice}`, 's'));
     expect(await run('a', ['--accept-data-loss', 'typo'])).toMatch(/^1: .*from cluster typo/s);
     expect(await run('a', ['--cancel'])).toMatch(/^1: .*no recovery is pending/s);
@@ -136,7 +136,7 @@ describe('quorate recover', () => {
     expect(unchanged.raft.clusterID()).toBe(oldID);
     await unchanged.stop();
     const steps = new RegExp(
-      `^0: .*bootstrap: false.*Restart any empty.*start this server.*reset DIR --accept-data-loss ${oldID}".*without bootstrapCluster`,
+      `^0: .*OLD data again.*1\\. start this server.*reset DIR --accept-data-loss ${oldID}".*without bootstrapCluster`,
       's',
     );
     expect(await run('a', [], 'c, b')).toMatch(steps);
@@ -185,7 +185,9 @@ describe('quorate recover', () => {
     await Promise.all(before.map(({ replica }) => replica.stopped));
     await rm(join(directory, 'b'), { recursive: true });
     const b = await startOne('b', tls);
-    expect(await run('a', flags, 'c')).toMatch(/^0: .*b at \S+ running without data/s);
+    expect(await run('a', flags, 'c')).toMatch(
+      /^0: .*b at \S+ running without data.*bootstrap: false.*restart any empty.*start this server.*need no reset$/s,
+    );
     const a = await startOne('a', tls);
     await b.replica.sync(GENEROUS_MS);
     const c = await startOne('c', tls);

@@ -10,7 +10,10 @@ import {
   readRecord,
   writeRecord,
 } from '../../raft/internal.ts';
+import { labelAdvice, procedure } from '../admin/diagnosis/advice.ts';
+import type { Advice } from '../admin/diagnosis/diagnosis-types.ts';
 import { findDataPaths } from '../admin/stored/data-paths.ts';
+import { CLUSTER_NAME } from '../replica/peers/cluster-name.ts';
 import type { ConnectionFlags } from './connection.ts';
 import { findRecoveryBlocker, type MemberResponse, type Survivor } from './recovery-checks.ts';
 import { ALTERNATIVES, checkStartup } from './startup-checks.ts';
@@ -38,16 +41,28 @@ const WITH_DATABASE = [
   'do: keep the database of this server; the others get new ones after their reset',
 ];
 
+const ADD_NODES = `add each of the other servers with "${QUORATE} members add"`;
+
 /** Passing the old cluster ID makes `reset` reject a server that has joined the new cluster. */
-function nextSteps(oldID: string): string[] {
+function nextSteps(oldID: string, isReplica: boolean): Advice {
   const reset = `${QUORATE} reset DIR${oldID === '' ? '' : ` --accept-data-loss ${oldID}`}`;
-  return [
-    'do: if this is a replica, give it peers or discover.expect, and set bootstrap: false on all replicas. Restart any empty replica that is running without that setting, because it could bootstrap a second cluster',
-    'do: start this server. Empty replicas may keep running: they join automatically and need no reset',
-    `do: continue only when "${QUORATE} status ADDRESS" shows this server as the leader, and your data is there`,
-    `do: only where a server still has OLD data, stop it and run "${reset}". Never start a server on that data again`,
-    `do: start the servers that are down. Start Raft nodes without bootstrapCluster, and add each with "${QUORATE} members add"`,
+  const configureReplicas = [
+    'give this replica peers or discover.expect',
+    'set bootstrap: false on all replicas',
+    'restart any empty replica that is running without that setting, because it could bootstrap a second cluster',
   ];
+  return procedure('never start another server on its OLD data again. To complete the recovery', [
+    ...(isReplica ? configureReplicas : []),
+    'start this server',
+    `continue only when "${QUORATE} status ADDRESS" shows this server as the leader, and your data is there`,
+    'stop every other server that still has OLD data',
+    `only on the servers with OLD data, run "${reset}"`,
+    ...(isReplica
+      ? [
+          'start the replicas that are down. Empty replicas may keep running: they join automatically and need no reset',
+        ]
+      : ['start the other servers without bootstrapCluster', ADD_NODES]),
+  ]);
 }
 
 const COPY_WARNING = [
@@ -56,13 +71,15 @@ const COPY_WARNING = [
 ];
 
 /** The original cluster has the same old cluster ID, so these steps must name only the copies. */
-function nextStepsForCopy(oldID: string): string[] {
+function nextStepsForCopy(oldID: string, isReplica: boolean): Advice {
   const reset = `${QUORATE} reset DIR --copy --accept-data-loss ${oldID || 'unknown'}`;
-  return [
-    'do: leave the original cluster alone. Give the new servers only their own addresses, and set bootstrap: false on replicas',
-    `do: give the other new servers empty directories. If they have copies, run "${reset}" on each copy`,
-    `do: start the new servers. Start Raft nodes without bootstrapCluster, and add each with "${QUORATE} members add"`,
-  ];
+  return procedure('leave the original cluster alone. To start the new cluster', [
+    'give the new servers only their own addresses',
+    `give the other new servers empty directories. If they have copies, run "${reset}" on each copy`,
+    ...(isReplica
+      ? ['set bootstrap: false on the new replicas', 'start the new replicas']
+      : ['start all new servers without bootstrapCluster', ADD_NODES]),
+  ]);
 }
 
 function describe({ member: { id, address, suffrage }, status }: MemberResponse): string {
@@ -114,7 +131,7 @@ function checkSnapshotFault(
   throw refusal(
     reason,
     loss
-      ? `${advice}. To recover without ${describeLoss(loss)}, ${flag}`
+      ? [advice, `to recover without ${describeLoss(loss)}, ${flag}`]
       : `to recover without that snapshot, ${flag}. No entries depend on it`,
   );
 }
@@ -164,8 +181,9 @@ async function request(
   const acceptLossAfter = hasSnapshotFault ? lastIndex : undefined;
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false, acceptLossAfter });
   const outcome = hasDatabase ? WITH_DATABASE : [`ok: ${NEW_CLUSTER}`];
-  const steps = (flags.copy ? nextStepsForCopy : nextSteps)(survivor.clusterID);
-  for (const line of [...outcome, ...steps]) terminal.print(line);
+  const isReplica = (await readRecord(stores.stable, CLUSTER_NAME)) !== '';
+  const steps = (flags.copy ? nextStepsForCopy : nextSteps)(survivor.clusterID, isReplica);
+  for (const line of [...outcome, labelAdvice(steps)]) terminal.print(line);
 }
 
 /**

@@ -11,6 +11,7 @@ import {
   mapFileName,
   newestMapFile,
 } from '../../store/internal.ts';
+import { procedure } from '../admin/diagnosis/advice.ts';
 import { findMaps } from '../admin/reset/reset-directory.ts';
 import type { DataPaths } from '../admin/stored/data-paths.ts';
 import { listSnapshots } from '../admin/stored/read-snapshots.ts';
@@ -45,8 +46,15 @@ async function checkLastRun(directory: string, fault: SnapshotState | null): Pro
   if (fault !== null && isExplainedBySnapshots(failure.code, fault)) return;
   throw refusal(
     `the last run could not use this server's data: ${failure.detail} (${failure.code})`,
-    'do not reset the last copy of the data. Fix the cause, start the server once, stop it and ' +
-      `retry. Otherwise ${ALTERNATIVES}`,
+    [
+      procedure('do not reset the last copy of the data. If you can fix the cause', [
+        'fix it',
+        'start the server once',
+        'stop the server',
+        'run recover again',
+      ]),
+      `otherwise, ${ALTERNATIVES}`,
+    ],
   );
 }
 

@@ -103,9 +103,9 @@ describe('verify', () => {
     for (const first of [1, 51, 101]) await store(range(first, first + 49));
     await corrupt(dataFile(), new Uint8Array(100).fill(77), 50);
     const { isGood, lines } = await verify(directory);
-    expect([isGood, lines.length]).toEqual([false, 4]);
+    expect([isGood, lines.length]).toEqual([false, 7]);
     expect(lines[2]).toMatch(/^bad: .*data\.mdb, indexes 51 to 100: .*expected checksum/);
-    expect(lines[3]).toMatch(/^do: .*quorate reset.*addVoter/);
+    expect(lines.at(-1)).toMatch(/^do: .*quorate reset.*addVoter/s);
   });
 
   it("reads a killed node's WAL store and reports corruption in it", async () => {
@@ -177,7 +177,7 @@ describe('verify', () => {
     await store(range(1, 5));
     await corrupt(dataFile(), utf8('quorate lmdb 3'));
     expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 3"/m);
-    expect(await text()).toMatch(/^do: Do not start the server on this data: .*quorate reset/m);
+    expect(await text()).toMatch(/^do: Do not start the server on this data\..*quorate reset/ms);
   });
 
   it('detects a corrupt tracked index list, which prevents the store from opening', async () => {
@@ -315,11 +315,9 @@ describe('verify', () => {
     const id = await snapshot(7, 1);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'state of 8');
     expect(await text()).toMatch(/bad: .*state\.bin: expected checksum/);
-    expect(await text()).toMatch(/do: Do not start .*quorate reset/);
+    expect(await text()).toMatch(/do: Do not start .*quorate reset/s);
     await snapshot(4, 1);
-    expect(await text()).toMatch(
-      /do: No write is lost, because the log still covers that snapshot/,
-    );
+    expect(await text()).toMatch(/do: No writes are lost, because the log still has those entries/);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'short');
     expect(await text()).toMatch(/state\.bin: expected 10 bytes, got 5/);
     await writeFile(join(directory, 'snapshots', id, 'meta.json'), '{');
@@ -350,9 +348,7 @@ describe('verify', () => {
     const id = await snapshot(7, 1);
     await snapshot(4, 1);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'state of 8');
-    expect(await text()).toMatch(
-      /do: No write is lost, because the log still covers that snapshot/,
-    );
+    expect(await text()).toMatch(/do: No writes are lost, because the log still has those entries/);
     const lmdb = await newLMDBStore({ path: join(directory, 'raft') });
     await lmdb.deleteRange(5, 5);
     await lmdb.close();

@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import { assertNoGoStoreFiles } from '../../internal/files/go-stores.ts';
 import { printable } from '../../internal/text.ts';
 import { CORRUPTION_ADVICE, DATABASES_RECORD } from '../../raft/internal.ts';
+import { labelAdvice } from '../admin/diagnosis/advice.ts';
 import {
   type DataPaths,
   findDataPaths,
@@ -9,7 +10,7 @@ import {
   multipleNodesError,
   NotADataDirectory,
 } from '../admin/stored/data-paths.ts';
-import { type Finding, REMEDIES, remedyFor } from '../admin/stored/findings.ts';
+import { type Finding, remedyAdvice, remedyFor } from '../admin/stored/findings.ts';
 import { readLog, type StoredLog } from '../admin/stored/read-log.ts';
 import {
   type BadSnapshot,
@@ -18,13 +19,14 @@ import {
   skippedAmong,
 } from '../admin/stored/read-snapshots.ts';
 import { readStoredRecord } from '../admin/stored/read-store.ts';
+import { CLUSTER_NAME } from '../replica/peers/cluster-name.ts';
 import { readFailure } from './read-failure.ts';
 import { readPending, UNFINISHED_RESTORE } from './read-pending.ts';
 
 const NO_STORE = 'log: none; a server cannot start without its log, term and vote';
 const IN_A_DATABASE =
-  'state: in a database, which is checked only at startup; the snapshots are checkpoints without ' +
-  'its data. Keep the database with the log; after a reset, the server needs a new one';
+  'state: stored in a database, which verify cannot check. The snapshots hold no data, so keep ' +
+  'the database with the log. If you reset this server, give it an empty database.';
 /** The database's location is not recorded. */
 const UNCHECKED =
   'not checked: whether the database is present and intact. All other checks passed';
@@ -146,7 +148,7 @@ function unlessCovered(finding: Finding, unneeded: number): Finding {
   return index <= unneeded && remedy === 'replace-node' ? { ...finding, remedy: 'none' } : finding;
 }
 
-function formatFindings(findings: readonly Finding[]): string[] {
+function formatFindings(findings: readonly Finding[], isReplica: boolean): string[] {
   const remedies = new Set(findings.map(({ remedy }) => remedy));
   if (remedies.has('replace-node')) remedies.delete('none');
   // What seems to be missing may be in the part that this release cannot read.
@@ -155,7 +157,7 @@ function formatFindings(findings: readonly Finding[]): string[] {
     ...findings.map(
       ({ where, what }) => `bad: ${where}: ${what.replace(`; ${CORRUPTION_ADVICE}`, '')}`,
     ),
-    ...[...remedies].map((remedy) => `do: ${REMEDIES[remedy]}`),
+    ...[...remedies].flatMap((remedy) => remedyAdvice(remedy, isReplica)).map(labelAdvice),
   ];
 }
 
@@ -253,9 +255,10 @@ export async function verify(directory: string): Promise<VerifyResult> {
   const unneeded = lastUnneededIndex(log, snapshots);
   const classified = findings.map((finding) => unlessCovered(finding, unneeded));
   const facts = [...describe(log, snapshots), ...(await describeFailure(directory))];
-  if (pending !== null) facts.push(pending.what, ...pending.advice.map((step) => `do: ${step}`));
+  if (pending !== null) facts.push(pending.what, ...pending.advice.map(labelAdvice));
   const good = (await readStoredRecord(stores, DATABASES_RECORD)).length === 0 ? 'ok' : UNCHECKED;
-  const lines = [...facts, ...formatFindings(classified), ...(isGood ? [good] : [])];
+  const isReplica = (await readStoredRecord(stores, CLUSTER_NAME)) !== '';
+  const lines = [...facts, ...formatFindings(classified, isReplica), ...(isGood ? [good] : [])];
   const mayStart = classified.every(({ remedy }) => remedy === 'none');
   const hasUsableStores = classified.every((one) => one.remedy === 'none' || one.isSnapshotFault);
   return {

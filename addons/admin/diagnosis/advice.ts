@@ -1,5 +1,5 @@
 import type { ServerID } from '../../../index.ts';
-import { QUORATE } from '../../../internal/text.ts';
+import { printable, QUORATE } from '../../../internal/text.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
 import type { Action, Advice, Step } from './diagnosis-types.ts';
 
@@ -13,9 +13,26 @@ export function step(text: string, actions: readonly Action[], servers: readonly
   return { text, actions, servers };
 }
 
-/** The text to display for a line of advice. */
+/** Creates advice that is displayed as numbered steps under its precondition and warnings. */
+export function procedure(
+  precondition: string,
+  substeps: readonly string[],
+  actions: readonly Action[] = [],
+  servers: readonly ServerID[] = [],
+): Step {
+  return { text: `${precondition}:`, substeps, actions, servers };
+}
+
+/** The text to display. Only substeps start a new line, so a server cannot forge one. */
 export function adviceText(advice: Advice): string {
-  return typeof advice === 'string' ? advice : advice.text;
+  if (typeof advice === 'string') return printable(advice);
+  const { text, substeps = [] } = advice;
+  return [text, ...substeps.map((one, i) => `${i + 1}. ${one}`)].map(printable).join('\n');
+}
+
+/** Formats advice with the CLI's `do:` label. */
+export function labelAdvice(advice: Advice): string {
+  return `do: ${adviceText(advice).replaceAll('\n', '\n    ')}`;
 }
 
 /** Returns both endpoints of the link from the leader to a server. */
@@ -62,13 +79,16 @@ export function replacementAdvice(
 ): Advice[] {
   const { id } = server;
   if (leader === null) return [];
-  const restart = `stop ${id}, run ${cliInvocation('reset', 'DIR')} there, and start it`;
-  if (reference?.isReplica) return [step(`${restart}: it joins automatically`, ['reset'], [id])];
-  const start = `${restart} without bootstrapCluster`;
-  if (leader.status === null) return [`remove ${id} on ${leader.id}`, start, 'add it again'];
-  return [
-    cliInvocation('members', 'remove', leader.address, id),
-    start,
-    addMemberInvocation(leader.address, server),
-  ];
+  const goal = `replace ${id}`;
+  const reset = [`stop ${id}`, `run ${cliInvocation('reset', 'DIR')} there`];
+  if (reference?.isReplica)
+    return [procedure(goal, [...reset, `start ${id}: it joins automatically`], ['reset'], [id])];
+  const [remove, add] =
+    leader.status === null
+      ? [`remove ${id} on ${leader.id}`, `add ${id} again`]
+      : [
+          `run ${cliInvocation('members', 'remove', leader.address, id)}`,
+          `run ${addMemberInvocation(leader.address, server)}`,
+        ];
+  return [procedure(goal, [remove, ...reset, `start ${id} without bootstrapCluster`, add])];
 }

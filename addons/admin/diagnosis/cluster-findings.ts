@@ -1,5 +1,5 @@
 import { humanizeCount, humanizeDuration } from '../../../internal/text.ts';
-import { addMemberInvocation, cliInvocation, step } from './advice.ts';
+import { addMemberInvocation, cliInvocation, procedure, step } from './advice.ts';
 import {
   byNewestLog,
   type ClusterView,
@@ -57,24 +57,30 @@ function recoveryAdvice({ servers, clusterID }: ClusterView): Advice[] {
   }
   const { id, address, status: newest } = survivor;
   const others = servers.filter((one) => one.isMember && one !== survivor);
-  const adds = others.map((other) => addMemberInvocation(address, other)).join(' and ');
   // By then empty replicas have joined as voters, so stopping them would lose the quorum again.
   const rejoin = newest.isReplica
-    ? 'Empty replicas may keep running, and will join automatically; start those that are down'
-    : `Start ${namesOf(others)} without bootstrapCluster; then run ${adds}`;
+    ? [
+        'start the replicas that are down. Empty replicas may keep running, and will join automatically',
+      ]
+    : [
+        `start ${namesOf(others)} without bootstrapCluster`,
+        ...others.map((other) => `run ${addMemberInvocation(address, other)}`),
+      ];
   const unobserved = others.filter(isUnobserved);
-  const caveat =
-    unobserved.length === 0
-      ? ''
-      : `. Check ${namesOf(unobserved)} first: an unreachable server may be running with a newer log`;
-  // A single step, so that no part of it is followed without its precondition.
+  const check = `check ${namesOf(unobserved)} first: an unreachable server may be running with a newer log`;
   return [
-    step(
-      `ONLY if they are permanently lost: stop ${id}, run ${cliInvocation('recover', 'DIR')} there with its ` +
-        `data directory, and start it. Reset only servers that still have OLD data, as recover ` +
-        `instructs. ${rejoin}. Of the reachable servers, ${id} has ` +
-        `the newest log, up to entry ${humanizeCount(newest.lastIndex)}; later writes are lost${caveat}. ` +
-        'See docs/operations/disaster-recovery.md#recovering-from-quorum-loss',
+    procedure(
+      `ONLY if they are permanently lost, recover from ${id}, which has the newest log of the ` +
+        `reachable servers. Writes after entry ${humanizeCount(newest.lastIndex)} will be lost`,
+      [
+        'read docs/operations/disaster-recovery.md#recovering-from-quorum-loss',
+        ...(unobserved.length > 0 ? [check] : []),
+        `stop ${id}`,
+        `run ${cliInvocation('recover', 'DIR')} on its data directory`,
+        `start ${id}, as recover instructs`,
+        'reset only the servers that still have OLD data, as recover instructs',
+        ...rejoin,
+      ],
       ['recover'],
       [id, ...idsOf(newest.isReplica ? unobserved : others)],
     ),

@@ -340,9 +340,17 @@ it('advises recovery last, choosing the survivor by latest term rather than long
     { ...changes, c: CONNECTION_REFUSED, b2: CONNECTION_REFUSED, c2: CONNECTION_REFUSED },
     five,
   );
-  expect(advice).toMatch(/start c or b2 or c2 with the old data.*\nONLY if .*: stop b, run/);
+  expect(advice).toMatch(
+    /start c or b2 or c2 with the old data.*\nONLY if .* will be lost:\n.*\n2\. stop b\n3\. run/,
+  );
   expect(advice).toContain('#recovering-from-quorum-loss');
   expect(advice).not.toContain('members remove');
+});
+
+it('sorts the servers by ID', () => {
+  const members = MEMBERS.toReversed();
+  const { servers } = diagnoseCluster(clusterFixture({}, members));
+  expect(servers.map(({ id }) => id)).toEqual(['a', 'b', 'c']);
 });
 
 it('does not advise recovery while a server is still loading its data', () => {
@@ -366,23 +374,23 @@ it('does not advise starting a server with old data alongside a recovered cluste
 
 it('advises keeping empty replicas running and not bootstrapping Raft nodes after recovery', () => {
   const replicas = adviceOf({ a: LEADERLESS, b: NO_DATA, c: NO_DATA });
-  expect(replicas).toMatch(/only servers that still have OLD data.*may keep running/);
+  expect(replicas).toMatch(/only the servers that still have OLD data.*\n.*may keep running/);
   expect(replicas).not.toMatch(/stop [bc]/);
   const majority = {
     a: { ...LEADERLESS, ...RAFT_NODE },
     b: CONNECTION_REFUSED,
     c: CONNECTION_REFUSED,
   };
-  expect(adviceOf(majority)).toContain('Start b, c without bootstrapCluster');
+  expect(adviceOf(majority)).toContain('start b, c without bootstrapCluster');
   expect(adviceOf({ all: RAFT_NODE, c: EMPTY_RAFT_NODE })).toContain(
-    'start it without bootstrapCluster',
+    'start c without bootstrapCluster',
   );
 });
 
 it('advises waiting for an empty replica, but removing and re-adding an empty Raft node', () => {
   expect(adviceOf({ c: NO_DATA })).toMatch(/^wait: it joins automatically/);
   expect(adviceOf({ all: RAFT_NODE, c: EMPTY_RAFT_NODE })).toMatch(
-    /remove \S+ c`\n.*\n.*members add/,
+    /remove \S+ c`\n(.*\n){3}.*members add/,
   );
   const majority = {
     a: { ...LEADERLESS, ...RAFT_NODE },
@@ -433,7 +441,7 @@ it('does not advise recovery while a server is running under the wrong ID', () =
 
 it('advises fixing a throwing apply only if no server has applied the entry', () => {
   expect(adviceOf({ a: lost(APPLY_ERROR), c: CONNECTION_REFUSED })).toMatch(
-    /^if any server has.*\nonly if none/,
+    /^if any server has.*\nonly if no server/,
   );
 });
 
@@ -447,17 +455,17 @@ it('points to the runbook instead of recover when servers time out', () => {
 
 it('advises a backup of a diverged server before anything else', () => {
   expect(adviceOf({ ...DIVERGED, b: CONNECTION_REFUSED })).toMatch(
-    /^back up c first.*10.0.0.3:7400 FILE --stale/,
+    /^keep the data.*\n1\. back up c first.*10.0.0.3:7400 FILE --stale/,
   );
   expect(diagnoseCluster(clusterFixture(DIVERGED)).failureTolerance).toBe(0);
 });
 
 it('advises stopping a diverged server before a snapshot overwrites it', () => {
-  expect(adviceOf(DIVERGED)).toContain('then stop c');
+  expect(adviceOf(DIVERGED)).toContain('2. stop c');
 });
 
 it('warns that an unreachable server may have a newer log than the survivor', () => {
-  expect(adviceOf({ ...MINORITY, b: CONNECTION_REFUSED })).toContain('Check c first');
+  expect(adviceOf({ ...MINORITY, b: CONNECTION_REFUSED })).toContain('2. check c first');
 });
 
 it('points to the certificates, not the network, if the leader fails a TLS handshake', () => {

@@ -59,12 +59,14 @@ export type Action =
 /** Advice with a machine-readable meaning. The simulator follows it to check that it works. */
 export interface Step {
   readonly text: string;
+  /** A procedure to follow in order. `text` then holds its precondition and warnings. */
+  readonly substeps?: readonly string[];
   readonly actions: readonly Action[];
   /** Empty for the expected voters that have not joined, if their IDs are unknown. */
   readonly servers: readonly ServerID[];
 }
 
-/** One line of advice. It is a plain string if only a person can follow it. */
+/** One piece of advice. It has no actions if only a person can follow it. */
 export type Advice = Step | string;
 
 /** A problem or an informational note. */

@@ -1,6 +1,6 @@
 import type { NodeFailure } from '../../../index.ts';
 import type { RaftErrorCode } from '../../../internal/raft-error.ts';
-import { ASIDE_ADVICE, cliInvocation, step } from './advice.ts';
+import { ASIDE_ADVICE, cliInvocation, procedure, step } from './advice.ts';
 import type { Advice, Finding } from './diagnosis-types.ts';
 
 const CORRUPTION_CODES: ReadonlySet<string> = new Set<RaftErrorCode>([
@@ -38,10 +38,16 @@ function applyAdvice(id: string, name: string, entry: string): Advice[] {
       ['start'],
       [id],
     ),
-    'only if none has, fix apply(): it must return an error for this command, not throw. ' +
-      'Install that code on all servers, and start them',
-    ...(entry === '' ? [batch] : []),
-    `alternatively, and only if none has: set \`skipEntries: ${setting}\` in the \`config\` of every server, and start them`,
+    procedure('only if no server has ever applied it', [
+      'fix apply(): it must return an error for this command, not throw',
+      'install that code on all servers',
+      'start them',
+    ]),
+    procedure('alternatively, and only if no server has ever applied it, skip the entry', [
+      ...(entry === '' ? [batch] : []),
+      `set \`skipEntries: ${setting}\` in the \`config\` of every server`,
+      'start all servers',
+    ]),
   ];
 }
 
@@ -76,9 +82,9 @@ export function knownFailureFinding({
   ];
   if (failure.code === 'ERR_STATE_CORRUPT') {
     advice.push(
+      `if verify finds nothing, start ${name} with the database that belongs to this directory`,
       step(
-        `if it finds nothing, start ${name} with the database that belongs to this directory. ` +
-          `If that is lost, run ${cliInvocation('reset', directory)}`,
+        `if verify finds nothing and that database is lost, run ${cliInvocation('reset', directory)}`,
         ['reset'],
         [id],
       ),

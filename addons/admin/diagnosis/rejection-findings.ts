@@ -1,6 +1,6 @@
 import { humanizeDuration } from '../../../internal/text.ts';
 import { REJECTION_WINDOW_MS, type RejectedPeer } from '../../../raft/internal.ts';
-import { cliInvocation, step } from './advice.ts';
+import { cliInvocation, procedure, step } from './advice.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
 import type { Finding, Problem } from './diagnosis-types.ts';
 
@@ -12,9 +12,11 @@ export function divergence({ reference }: ClusterView, { id, address }: ServerVi
       `${id} holds committed entries that the leader ${reference?.leader} lacks, and rejects the ` +
       `leader's log. ${id} may have the only copy of acknowledged writes.`,
     advice: [
-      `back up ${id} first: ${cliInvocation('backup', address, 'FILE', '--stale')}`,
-      `then stop ${id}, because the leader's next snapshot can overwrite its data`,
-      `keep the data directory of ${id}, and follow docs/operations/troubleshooting.md#a-server-has-diverged`,
+      procedure(`keep the data directory of ${id}, and save its writes`, [
+        `back up ${id} first: ${cliInvocation('backup', address, 'FILE', '--stale')}`,
+        `stop ${id}, because the leader's next snapshot can overwrite its data`,
+        'follow docs/operations/troubleshooting.md#a-server-has-diverged',
+      ]),
     ],
   };
 }

@@ -1,7 +1,7 @@
 import type { NodeStatus } from '../../../index.ts';
 import { humanizeBytes, humanizeDuration } from '../../../internal/text.ts';
 import { RESTART_WINDOW_MS } from '../../../raft/internal.ts';
-import { ASIDE_ADVICE, cliInvocation, step } from './advice.ts';
+import { ASIDE_ADVICE, cliInvocation, procedure } from './advice.ts';
 import type { Problem } from './diagnosis-types.ts';
 import { failureText } from './failure-finding.ts';
 import { type CheckedServer, isApplyStalled } from './progress-view.ts';
@@ -31,9 +31,13 @@ export function crashLoop(status: Pick<NodeStatus, 'id' | 'restarts' | 'failure'
     code: 'crash-loop',
     cause: `${id || 'This server'} has crashed and restarted ${often}. Last cause: ${why}.`,
     advice: [
-      step(
-        `on ${id || 'its machine'}, check the log lines preceding each restart, and \`dmesg\` for OOM ` +
-          'kills; check that no liveness probe is killing it. A clean restart clears this finding',
+      procedure(
+        `find the cause on ${id || 'its machine'} (a clean restart clears this finding)`,
+        [
+          'read the log lines before each restart',
+          'check `dmesg` for OOM kills',
+          'check that no liveness probe is killing the server',
+        ],
         ['inspect', 'start'],
         [id],
       ),
@@ -56,9 +60,9 @@ function slowApply(status: NodeStatus): Problem | null {
     advice: [
       isSlow
         ? `make ${code} faster on ${id}, or reduce the write rate; it will then catch up`
-        : step(
-            `read the log of ${id}: ${code} must return, and never wait for a write. Fix the code, ` +
-              `and restart ${id}`,
+        : procedure(
+            `${code} must return, and never wait for a write`,
+            [`read the log of ${id}`, 'fix the code', `restart ${id}`],
             ['inspect'],
             [id],
           ),

@@ -2,6 +2,7 @@ import { humanizeDuration } from '../../../internal/text.ts';
 import {
   addMemberInvocation,
   cliInvocation,
+  procedure,
   removalAdvice,
   replacementAdvice,
   step,
@@ -52,7 +53,7 @@ function unresponsive(cluster: ClusterView, server: ServerView): Problem {
           ['check-links'],
           [id],
         ),
-        step(`if it has stopped, ${diagnose}; then ${start}`, ['inspect', 'start-with-data'], [id]),
+        procedure('if it has stopped', [diagnose, start], ['inspect', 'start-with-data'], [id]),
       ];
   return (
     (failure && knownFailureFinding({ id, directory: 'DIR', failure, when })) ?? {
@@ -121,13 +122,21 @@ function clusterMismatch(cluster: ClusterView, { id, address, response }: Server
     advice: [
       `inspect the other cluster: ${cliInvocation('status', address)}`,
       `if it belongs to another service, point ${address} back to this cluster's ${id}`,
-      'otherwise choose one, send your clients only there, then back up the other and stop its servers. ' +
-        'Their data may have writes that the chosen one lacks',
-      step(
-        `then run ${cliInvocation('reset', 'DIR')} for those servers, and start them` +
-          (cluster.reference?.isReplica
-            ? ''
-            : ` without bootstrapCluster, and add them with ${cliInvocation('members', 'add')}`),
+      procedure(
+        'otherwise, keep only one cluster. Each may have writes that the other lacks',
+        [
+          'choose the cluster to keep',
+          'send your clients only to that cluster',
+          'back up the other cluster',
+          "stop the other cluster's servers",
+          `run ${cliInvocation('reset', 'DIR')} on each stopped server`,
+          ...(cluster.reference?.isReplica
+            ? ['start those servers']
+            : [
+                'start those servers without bootstrapCluster',
+                `add each with ${cliInvocation('members', 'add')}`,
+              ]),
+        ],
         ['reset'],
         [id],
       ),

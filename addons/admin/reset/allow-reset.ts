@@ -3,6 +3,8 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { printable, QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
+import { labelAdvice, procedure } from '../diagnosis/advice.ts';
+import type { Advice } from '../diagnosis/diagnosis-types.ts';
 import { CONFIRM_RESET } from '../requests/confirm-reset.ts';
 import { CHANGE_MEMBERS } from '../requests/members.ts';
 import type { AdminRequest } from '../requests/request.ts';
@@ -44,8 +46,11 @@ export class ResetRejectedError extends RaftError {
   /** The `acceptDataLoss` value that overrides this rejection; empty if it cannot be overridden. */
   readonly acceptDataLoss: string;
 
-  constructor(reason: string, advice: string, acceptDataLoss = '') {
-    super('ERR_RESET_REJECTED', `${printable(reason)}\ndo: ${printable(advice)}`);
+  constructor(reason: string, advice: Advice | readonly Advice[], acceptDataLoss = '') {
+    super(
+      'ERR_RESET_REJECTED',
+      [printable(reason), ...[advice].flat().map(labelAdvice)].join('\n'),
+    );
     this.acceptDataLoss = acceptDataLoss;
   }
 }
@@ -84,19 +89,25 @@ function noLeader({ clusterID }: Owner, responses: StatusByAddress): RaftError {
     if (one.clusterID === clusterID) return `${one.id} is not the leader`;
     return `${one.id} is in ${one.clusterID === '' ? 'no cluster' : `cluster ${one.clusterID}`}`;
   });
-  const start =
-    'start all other servers, and try again. If no majority of them is intact, keep this data, ' +
-    `and see "${QUORATE} recover" or "${QUORATE} restore". If this is the only voter, follow ` +
-    'docs/operations/disaster-recovery.md#the-only-voter-is-corrupt instead';
+  const advice = [
+    'if this is the only voter, follow docs/operations/disaster-recovery.md#the-only-voter-is-corrupt',
+    `if a majority has lost its data, do not reset this server. Use "${QUORATE} recover" or "${QUORATE} restore" instead`,
+    procedure('otherwise', ['start all other servers', 'try the reset again']),
+  ];
   const acceptDataLoss = `add --accept-data-loss ${clusterID}`;
   return new ResetRejectedError(
     `no leader of cluster ${clusterID} confirms that a majority has the data without this ` +
       `server (${details.join('; ') || 'the data lists no members: pass --address'})`,
     // Servers restarted with their old data would revive the old cluster.
     other === undefined
-      ? `${start}. Only if this data is from BEFORE a recovery or restore, or you can afford to lose it, ${acceptDataLoss}`
-      : `if ${other.id} was recovered or restored, do not start any server with old data, and ${acceptDataLoss}. ` +
-          `Otherwise ${start}`,
+      ? [
+          ...advice,
+          `only if this data is from BEFORE a recovery or restore, or you can afford to lose it, ${acceptDataLoss}`,
+        ]
+      : [
+          `if ${other.id} was recovered or restored, do not start any server with old data. Skip the advice below, and ${acceptDataLoss}`,
+          ...advice,
+        ],
     clusterID,
   );
 }
@@ -105,11 +116,15 @@ function noLeader({ clusterID }: Owner, responses: StatusByAddress): RaftError {
  * A corrupt version field looks like a newer release, and only the operator can tell which it is.
  */
 function newerRelease(what: string, name: string): RaftError {
-  const acceptDataLoss = `if the other servers accept writes without this one, add --accept-data-loss ${name}`;
   return new ResetRejectedError(
     what,
-    'install that release, and keep the data. Only if no newer release has ever run here is the ' +
-      `version field corrupt: ${acceptDataLoss}`,
+    [
+      'install that release, and keep the data',
+      procedure('only if no newer release has ever run here, treat the version field as corrupt', [
+        'continue only if the other servers accept writes without this one',
+        `add --accept-data-loss ${name}`,
+      ]),
+    ],
     name,
   );
 }

@@ -1,5 +1,7 @@
 import { QUORATE } from '../../../internal/text.ts';
 import { hasCode } from '../../../raft/internal.ts';
+import { procedure } from '../diagnosis/advice.ts';
+import type { Advice } from '../diagnosis/diagnosis-types.ts';
 
 /** The operator action that a finding requires. */
 export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release' | 'none';
@@ -17,27 +19,52 @@ export interface Finding {
   readonly isSnapshotFault?: boolean;
 }
 
-const REPLACE =
-  `run "${QUORATE} reset DIR" while the other servers are running, and start the server. A replica then joins ` +
-  'automatically; start a newRaft() node without bootstrapCluster, and add it again (addVoter)';
-
-/** Advice for an operator. */
+/** The first line of advice for each remedy. */
 export const REMEDIES: Readonly<Record<Remedy, string>> = {
-  'replace-node':
-    `Do not start the server on this data: ${REPLACE}. ` +
-    `Without a quorum of healthy nodes: see "${QUORATE} recover" or "${QUORATE} restore". ` +
-    'If this is the only voter, follow docs/operations/disaster-recovery.md#the-only-voter-is-corrupt instead.',
-  'drop-snapshot':
-    `No write is lost, because the log still covers that snapshot: ${REPLACE}. ` +
-    'If no other server can lead, see docs/operations/disaster-recovery.md#start-without-a-corrupt-snapshot.',
+  'replace-node': 'Do not start the server on this data.',
+  'drop-snapshot': 'No writes are lost, because the log still has those entries.',
   none:
     'A snapshot covers the corrupt entries: the node starts, and sends the snapshot in their ' +
     'place. Check the disk.',
-  'newer-release':
-    'Install the release that wrote it, or a later one, and keep the data. Only if no newer ' +
-    'release has ever run here is the version field corrupt: if the other servers accept writes, run ' +
-    `"${QUORATE} reset DIR --accept-data-loss ID". Run it without that flag to see the ID.`,
+  'newer-release': 'Install the release that wrote it, or a later one, and keep the data.',
 };
+
+/**
+ * Returns the full advice for a remedy.
+ *
+ * @param isReplica false if unknown: a corrupt replica store can look like a Raft node's
+ */
+export function remedyAdvice(remedy: Remedy, isReplica: boolean): Advice[] {
+  const replace = procedure("Otherwise, replace this server's data", [
+    `With the other servers running, run "${QUORATE} reset DIR".`,
+    ...(isReplica
+      ? ['Start this replica. It joins automatically.']
+      : [
+          'Start this server. On a Raft node, do not call bootstrapCluster.',
+          'Raft nodes only: add the server with addVoter.',
+        ]),
+  ]);
+  const details: Record<Remedy, Advice[]> = {
+    'replace-node': [
+      'If this is the only voter, follow docs/operations/disaster-recovery.md#the-only-voter-is-corrupt.',
+      `If a majority has lost its data, use "${QUORATE} recover" or "${QUORATE} restore".`,
+      replace,
+    ],
+    'drop-snapshot': [
+      'If no other server can lead, follow docs/operations/disaster-recovery.md#start-without-a-corrupt-snapshot.',
+      replace,
+    ],
+    none: [],
+    'newer-release': [
+      procedure('Only if no newer release has ever run here, treat the version field as corrupt', [
+        'Continue only if the other servers accept writes.',
+        `Run "${QUORATE} reset DIR" to see the cluster ID.`,
+        `Run "${QUORATE} reset DIR --accept-data-loss ID".`,
+      ]),
+    ],
+  };
+  return [REMEDIES[remedy], ...details[remedy]];
+}
 
 /** Returns the remedy for an error. Data from a newer release is not treated as corrupt. */
 export function remedyFor(error: unknown): Remedy {

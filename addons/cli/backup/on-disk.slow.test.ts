@@ -148,7 +148,9 @@ it('distinguishes a checkpoint from a full snapshot in every subcommand', async 
   const refused = await quorate('backup', data, file);
   expect(refused.err).toMatch(/is a checkpoint, .*\ndo: start the server, .*--stale/);
   expect([refused.code, existsSync(file)]).toEqual([2, false]);
-  expect((await quorate('verify', data)).out).toMatch(/state: in a database, .*\nnot checked: /);
+  expect((await quorate('verify', data)).out).toMatch(
+    /state: stored in a database, .*\nnot checked: /,
+  );
   expect((await quorate('inspect', data)).err).toMatch('expected a backup file');
   expect((await quorate('status', data)).out).toMatch('No failure is recorded');
 

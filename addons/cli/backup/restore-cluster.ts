@@ -27,10 +27,12 @@ const POLL_MS = 250;
 const STEPS_FOR_REPLICAS = `These are replicas: restoring them creates a new cluster.
 do: 1. check the backup, and continue only if this succeeds: ${QUORATE} inspect FILE
     2. save the current state: ${QUORATE} backup ADDRESS OTHER-FILE
-    3. stop every replica, and set bootstrap: false
-    4. run "${QUORATE} reset DIR" for each (it prints any flags you need)
-    5. on one of them, run: ${QUORATE} restore FILE DIR
-    6. start all of them, and wait until "${QUORATE} status ADDRESS" reports HEALTHY`;
+    3. stop every replica
+    4. set bootstrap: false on every replica
+    5. run "${QUORATE} reset DIR" for each (it prints any flags you need)
+    6. on one of them, run: ${QUORATE} restore FILE DIR
+    7. start all of them
+    8. wait until "${QUORATE} status ADDRESS" reports HEALTHY`;
 
 /** Flags for restoring into a running cluster. */
 export interface RestoreFlags {

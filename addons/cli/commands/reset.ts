@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { humanizeBytes, printable, QUORATE } from '../../../internal/text.ts';
 import { asError, DATABASES_RECORD, hasCode, readCheckpoint } from '../../../raft/internal.ts';
+import { labelAdvice, procedure } from '../../admin/diagnosis/advice.ts';
+import type { Advice } from '../../admin/diagnosis/diagnosis-types.ts';
 import type { SendAdminRequest } from '../../admin/reset/allow-reset.ts';
 import {
   isMapBeingReset,
@@ -26,24 +28,27 @@ interface ResetFlags extends ConnectionFlags {
   readonly copy?: boolean;
 }
 
-const START_REPLICA = 'do: start the replica: it will join and catch up from the other servers';
+const START_REPLICA = 'start the replica: it will join and catch up from the other servers';
 const RESTORE_FIRST =
-  `do: if you restore a replica backup, run "${QUORATE} restore FILE DIR" before you start ` +
+  `if you restore a replica backup, run "${QUORATE} restore FILE DIR" before you start ` +
   'any replica. Otherwise the replicas create an empty cluster, unless they have bootstrap: false';
-const START_ANY =
-  'do: if this is a replica, start it; it joins automatically. If it is a Raft node in a running ' +
-  `cluster, remove it if it is still a member ("${QUORATE} members remove"), start it without ` +
-  `bootstrapCluster, then run "${QUORATE} members add". If no server has data left, as after ` +
-  'resetting the only voter, continue with ' +
-  'docs/operations/disaster-recovery.md#all-data-is-gone instead';
-const OTHER_MAPS = 'do: if the server has a durableMap outside this directory, rerun with --map';
-const DELETE_WHEN_REPLICATED =
-  `do: delete the moved data, and nothing else in \`aside\`, once "${QUORATE} status" reports ` +
-  'HEALTHY. If the disk cannot hold a second copy, move `aside` to another disk before you ' +
-  'start this server';
+const START_ANY = [
+  'if no server has data left, as after resetting the only voter, follow ' +
+    'docs/operations/disaster-recovery.md#all-data-is-gone instead of starting this server',
+  'if this is a replica, start it; it joins automatically',
+  procedure('if this is a Raft node in a running cluster', [
+    `if it is still a member, remove it with "${QUORATE} members remove"`,
+    'start it without bootstrapCluster',
+    `add it with "${QUORATE} members add"`,
+  ]),
+];
+const OTHER_MAPS = 'if the server has a durableMap outside this directory, rerun with --map';
+const MAKE_ROOM =
+  'if the disk cannot hold a second copy, move `aside` to another disk before you start this server';
+const DELETE_WHEN_REPLICATED = `once "${QUORATE} status" reports HEALTHY, delete the moved data, and nothing else in \`aside\``;
 const DELETE_WHEN_CHECKED =
-  'do: `aside` may hold the only copy of some writes. Delete it only after you have checked ' +
-  'the data of the running cluster. If space is short, move it to another disk';
+  '`aside` may hold the only copy of some writes. Delete it only after you have checked ' +
+  'the data of the running cluster';
 
 /** The total size of the files under `path`. Symbolic links are not followed. */
 async function sizeBytesOf(path: string): Promise<number> {
@@ -69,14 +74,14 @@ async function durableMachines(data: StoredData): Promise<string[]> {
   return [...(checkpoint?.positions?.keys() ?? [])].map((name) => name || 'the main one');
 }
 
-async function nextSteps(data: StoredData): Promise<string[]> {
-  const start = (await data.record(CLUSTER_NAME)) === '' ? START_ANY : START_REPLICA;
+async function nextSteps(data: StoredData): Promise<Advice[]> {
+  const start = (await data.record(CLUSTER_NAME)) === '' ? START_ANY : [START_REPLICA];
   const names = await durableMachines(data);
-  if (names.length === 0 && (await data.record(DATABASES_RECORD)).length === 0) return [start];
+  if (names.length === 0 && (await data.record(DATABASES_RECORD)).length === 0) return start;
   const which = names.length === 0 ? '' : ` (${names.join(', ')})`;
   return [
-    `do: create a new database for each durable state machine${which} that was not moved`,
-    start,
+    `create a new database for each durable state machine${which} that was not moved`,
+    ...start,
   ];
 }
 
@@ -87,7 +92,7 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
     if (await isMapBeingReset(directory, map)) continue;
     throw refusal(`--map ${map} is not a durableMap directory`);
   }
-  let steps = maps.length === 0 ? [OTHER_MAPS, START_ANY] : [START_ANY];
+  let steps = maps.length === 0 ? [OTHER_MAPS, ...START_ANY] : START_ANY;
   // Resuming an interrupted reset skips the inspection, and that reset may have used --accept-data-loss.
   let deletion = DELETE_WHEN_CHECKED;
   const { reason, movedTo } = await Connection.use(flags, (connection) => {
@@ -117,9 +122,10 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
       : error;
   });
   const moved = (await Promise.all(movedTo.map(describeMove))).flat();
-  if (moved.length > 0) steps = [...steps, deletion];
+  if (moved.length > 0) steps = [MAKE_ROOM, ...steps, deletion];
   if (acceptDataLoss !== '') steps = [RESTORE_FIRST, ...steps];
-  for (const line of [`ok: ${reason}`, ...moved, ...steps]) terminal.print(printable(line));
+  for (const line of [`ok: ${reason}`, ...moved]) terminal.print(printable(line));
+  for (const step of steps) terminal.print(labelAdvice(step));
   await warnIfRootOwned(directory, terminal);
 }
 

@@ -21,7 +21,7 @@ function reportOn(states: string[], flags = {}): string {
 }
 
 it('never advises resetting a majority of the voters', () => {
-  expect(reportOn(['Cde', 'AB']).match(/stop \w,/g)).toEqual(['stop C,', 'stop d,', 'stop e,']);
+  expect(reportOn(['Cde', 'AB']).match(/stop \w$/gm)).toEqual(['stop C', 'stop d', 'stop e']);
   expect(reportOn(['Acd', 'B'])).not.toContain('quorate reset');
 });
 

@@ -1,6 +1,7 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
 import { humanizeCount, printable, QUORATE } from '../../../internal/text.ts';
 import type { Digest } from '../../admin/compare/digest.ts';
+import { labelAdvice, procedure } from '../../admin/diagnosis/advice.ts';
 import { describeMachine } from '../../replica/commands/version-table.ts';
 import { type ConnectionFlags, flagsReminder } from '../connection.ts';
 import { Exit } from '../terminal/exit.ts';
@@ -68,33 +69,44 @@ function replaceAdvice({ members, isReplica }: Comparison, good: Server, diverge
   const start = isReplica ? 'start it' : 'start it without bootstrapCluster';
   const steps = members
     .filter(({ id }) => diverged.includes(id))
-    .flatMap(({ id, address, suffrage }) => {
-      const reset = `do: stop ${id}, run "${QUORATE} reset DIR" there, and ${start}`;
+    .map(({ id, address, suffrage }) => {
       const flag = suffrage === ServerSuffrage.Voter ? '' : ' --nonvoter';
-      const add = `do: ${QUORATE} members add ${good.address} ${id} ${address}${flag}`;
-      const wait = `do: wait until "${QUORATE} status ${good.address}" says HEALTHY`;
-      return isReplica ? [reset, wait] : [reset, add, wait];
+      return procedure(`then replace the data of ${id}`, [
+        `stop ${id}`,
+        `run "${QUORATE} reset DIR" there`,
+        start,
+        ...(isReplica
+          ? []
+          : [`add it: ${QUORATE} members add ${good.address} ${id} ${address}${flag}`]),
+        `wait until "${QUORATE} status ${good.address}" says HEALTHY`,
+      ]);
     });
   return [
-    `do: save the state of the majority: ${QUORATE} backup ${good.address} majority.snap`,
+    `save the state of the majority: ${QUORATE} backup ${good.address} majority.snap`,
     ...steps,
-    'do: compare again. Only if the states still differ:',
-    ...restoreAdvice(isReplica, good.address),
-  ];
+    procedure(
+      'compare again. Only if the states still differ',
+      restoreSteps(isReplica, good.address),
+    ),
+  ].map(labelAdvice);
 }
 
 /** A restore discards writes made after the backup, so clients must stop first. */
-function restoreAdvice(isReplica: boolean, address: string): string[] {
+function restoreSteps(isReplica: boolean, address: string): string[] {
   return [
-    '    1. stop all clients: later writes would be lost',
-    `    2. take a new backup: ${QUORATE} backup ${address} right.snap`,
-    `    3. continue only if this succeeds: ${QUORATE} inspect right.snap`,
-    isReplica
-      ? '    4. stop all servers, set bootstrap: false, and give each a new directory. ' +
-        'On one, before they start: ' +
-        `${QUORATE} restore right.snap NEW_DIR`
-      : `    4. restore it on all servers: ${QUORATE} restore right.snap ${address}`,
-    `    5. keep the old data until "${QUORATE} status ${address}" reports HEALTHY`,
+    'stop all clients: later writes would be lost',
+    `take a new backup: ${QUORATE} backup ${address} right.snap`,
+    `continue only if this succeeds: ${QUORATE} inspect right.snap`,
+    ...(isReplica
+      ? [
+          'stop all servers',
+          'set bootstrap: false on each',
+          'give each a new directory',
+          `on one server, run: ${QUORATE} restore right.snap NEW_DIR`,
+          'start all servers',
+        ]
+      : [`restore it on all servers: ${QUORATE} restore right.snap ${address}`]),
+    `keep the old data until "${QUORATE} status ${address}" reports HEALTHY`,
   ];
 }
 
@@ -117,10 +129,8 @@ function divergenceOf(comparison: Comparison): Finding {
   const text = groups.every((group) => group.length === 1)
     ? `All servers differ (${joinIDs(groups.flat())}): there is no majority.`
     : `No state has a majority: ${groups.map(joinIDs).join(' vs ')}.`;
-  details.push(
-    'do: choose a server with the correct state (ADDRESS below). Then:',
-    ...restoreAdvice(isReplica, 'ADDRESS'),
-  );
+  const choose = 'choose a server with the correct state (ADDRESS below). Then';
+  details.push(labelAdvice(procedure(choose, restoreSteps(isReplica, 'ADDRESS'))));
   return { ...found, text, details };
 }
 

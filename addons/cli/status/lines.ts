@@ -24,13 +24,12 @@ const paragraph = (text: string, width = WIDTH, indent = ''): string[] =>
 /** Formats a finding's cause, followed by its advice. */
 export function findingLines({ cause, advice }: Finding, style: Style): string[] {
   const label = 'do: ';
-  const steps = advice
-    .map(adviceText)
-    .flatMap((step) =>
-      paragraph(step, WIDTH - label.length).map(
-        (line, i) => (i === 0 ? style('cyan', label) : ' '.repeat(label.length)) + line,
-      ),
-    );
+  const steps = advice.flatMap((one) =>
+    adviceText(one)
+      .split('\n')
+      .flatMap((text, i) => paragraph(text, WIDTH - label.length, i === 0 ? '' : '   '))
+      .map((line, i) => (i === 0 ? style('cyan', label) : ' '.repeat(label.length)) + line),
+  );
   return [...paragraph(cause).map((line) => style('bold', line)), ...steps];
 }
 

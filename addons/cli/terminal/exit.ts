@@ -1,4 +1,6 @@
 import { printable } from '../../../internal/text.ts';
+import { labelAdvice } from '../../admin/diagnosis/advice.ts';
+import type { Advice } from '../../admin/diagnosis/diagnosis-types.ts';
 
 /** The exit codes shared by all subcommands. */
 export const Exit = Object.freeze({
@@ -27,7 +29,11 @@ export class Failure extends Error {
 }
 
 /** Creates the `refused:` failure, which means that a check failed and nothing changed. */
-export function refusal(reason: string, advice = '', exit: Exit = Exit.Problem): Failure {
-  const lines = [`refused: ${reason}`, ...(advice === '' ? [] : [`do: ${advice}`])];
-  return new Failure(exit, lines.map(printable).join('\n'));
+export function refusal(
+  reason: string,
+  advice: Advice | readonly Advice[] = [],
+  exit: Exit = Exit.Problem,
+): Failure {
+  const lines = [`refused: ${printable(reason)}`, ...[advice].flat().map(labelAdvice)];
+  return new Failure(exit, lines.join('\n'));
 }

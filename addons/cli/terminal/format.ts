@@ -44,7 +44,7 @@ export function wrapLine(text: string, width = WIDTH, indent = ''): string[] {
 
 /** Wraps each line of a message, with a hanging indent that aligns with the text of a step. */
 export function wrapMessage(message: string): string {
-  const indentOf = (line: string) => Math.max(/^ *(do: )?(\d\. )?/.exec(line)?.[0].length ?? 0, 2);
+  const indentOf = (line: string) => Math.max(/^ *(do: )?(\d+\. )?/.exec(line)?.[0].length ?? 0, 2);
   const lines = message.split('\n');
   return lines.flatMap((line) => wrapLine(line, WIDTH, ' '.repeat(indentOf(line)))).join('\n');
 }

@@ -38,9 +38,9 @@ function waitingForExistingCluster(
   );
   return waitReason(
     `${text}. ` +
-      'Check its data directory, the network, and that its peers or seeds include every voter. If no ' +
-      'replica has data, stop all of them and restore a backup. Set bootstrap: true only to create ' +
-      'a new, empty cluster',
+      'If the cluster exists: (1) check the data directory; (2) check the network; (3) check that ' +
+      'peers or seeds include every voter. If no replica has data: (1) stop all replicas; ' +
+      '(2) restore a backup. Set bootstrap: true only to create a new, empty cluster',
     'bootstrap-disabled',
     ...codes,
   );
@@ -203,7 +203,7 @@ export function whyStillBootstrapping(
   const copies = members.filter((one) => missing.includes(one.id) && one.suffrage === 'voter');
   if (copies.length > 0 && voters.length === 1) {
     const names = [id, ...copies.map((one) => one.id)].join(', ');
-    const advice = `stop all but one, and run "${QUORATE} reset DIR" on each stopped replica`;
+    const advice = `(1) stop all but one; (2) run "${QUORATE} reset DIR" on each stopped replica`;
     return waitReason(
       `${names} have copies of one restored directory: ${advice}`,
       'copied-directory',

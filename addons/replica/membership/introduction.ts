@@ -50,7 +50,7 @@ export function describeClusterConflict(
 ): string | null {
   if (new Set(members.map(({ clusterID }) => clusterID)).size <= 1) return null;
   const details = members.map(({ id, clusterID }) => `${id} has ${clusterID}`).join(', ');
-  const advice = `choose one, stop the other clusters' replicas, and run "${QUORATE} reset DIR" on each`;
+  const advice = `(1) choose one; (2) stop the other clusters' replicas; (3) run "${QUORATE} reset DIR" on each stopped replica`;
   return `there are several clusters with this name (${details}): ${advice}`;
 }
 

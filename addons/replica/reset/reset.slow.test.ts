@@ -240,7 +240,7 @@ describe('quorate reset', () => {
     await nodes.stop(follower);
     const reset = async () => (await quorate('reset', nodes.directories[follower])).out || false;
     expect(await waitFor('the reset', reset)).toMatch(
-      /has been removed from the cluster.*remove it if it is still a member.*members add/s,
+      /has been removed from the cluster.*if it is still a member, remove it.*members add/s,
     );
     expect(
       nodes

@@ -41,7 +41,7 @@ it('diagnoses and recovers from losing two of three disks', async () => {
   await drill.cluster.start('b');
   const output = await drill.waitForStatus(/^DOWN .*b is running, but its data directory is empty/);
   expect((await drill.quorate('status', drill.address('a'))).code).toBe(3);
-  expect(output).toContain('stop a, run `npx --no-install quorate recover DIR` there');
+  expect(output).toContain('2. stop a 3. run `npx --no-install quorate recover DIR`');
   await drill.cluster.stop('a', 'SIGTERM');
   expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
   await drill.cluster.start('a');
