@@ -191,7 +191,7 @@ describe('a corrupt block', () => {
       const servers = [];
       for (const id of ['a', 'b', 'c']) servers.push({ id, address: await freeAddress() });
       await write({ corrupt: 12, snapshot }, servers);
-      for (const flag of ['--yes']) {
+      for (const flag of ['--dry-run', '--yes']) {
         const result = await quorate('recover', data, flag);
         expect([result.code, result.out + result.err]).toEqual([
           code,

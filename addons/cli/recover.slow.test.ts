@@ -1,4 +1,4 @@
-import { mkdir, rm, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { quorateWithInput } from '../../dev/fixtures/admin/admin-cluster.ts';
@@ -41,6 +41,26 @@ async function run(id: Name, flags: string[] = [], typed: string | null = null) 
   const args = ['recover', join(directory, id), ...flags];
   const { code, out, err } = await quorateWithInput(typed === null ? [] : [typed], ...args);
   return `${code}: ${[out, err].join('\n').trim()}`;
+}
+
+/** Runs a JSON dry run, and checks that it touches no file. Returns the report or the exit code. */
+async function dryRun(id: Name, ...flags: string[]): Promise<unknown> {
+  const data = join(directory, id);
+  const changeTimes = async () => {
+    const names = ['.', ...(await readdir(data, { recursive: true }))];
+    return Promise.all(names.map(async (name) => [name, (await stat(join(data, name))).ctimeMs]));
+  };
+  const before = await changeTimes();
+  const { code, out } = await quorateWithInput(
+    [],
+    'recover',
+    data,
+    '--dry-run',
+    '--json',
+    ...flags,
+  );
+  expect(await changeTimes()).toEqual(before);
+  return out === '' ? code : { code, ...JSON.parse(out) };
 }
 
 async function startNode(id: Name, hasAdmin = true) {
@@ -105,6 +125,8 @@ describe('quorate recover', () => {
     expect(await run('a', ['--yes'])).toMatch(new RegExp(`^1: bad: .*${advice}`, 's'));
     expect(await run('a', ['--accept-data-loss', 'typo'])).toMatch(/^1: .*from cluster typo/s);
     expect(await run('a', ['--cancel'])).toMatch(/^1: .*no recovery is pending/s);
+    expect(await dryRun('a')).toBe(1);
+    expect(await dryRun('a', '--accept-data-loss', oldID)).toMatchObject({ otherMembers: [] });
     expect(await run('a', ['--accept-data-loss', oldID])).toMatch(/^0: .*gives up entries/s);
     const recovered = await start();
     expect([recovered.machine.get('kept'), recovered.machine.get('lost')]).toEqual([1, undefined]);
@@ -124,13 +146,22 @@ describe('quorate recover', () => {
     expect(await run('a', ['--yes'])).toMatch(/^1: refused: .*do: stop the server first/s);
     await a.stop();
     expect(await run('a', ['--yes'])).toMatch(/^1: .*refused: .*start this server normally/s);
+    expect(await dryRun('a')).toBe(1);
     await Promise.all([b.stop(), c.stop()]);
+    const otherMembers = servers
+      .slice(1)
+      .map((one) => ({ ...one, isVoter: true, isReachable: false }));
+    expect(await dryRun('a', '--yes')).toEqual({ code: 0, isPending: false, otherMembers });
+    expect(await dryRun('a', '--cancel')).toMatchObject({ code: 0, isPending: false });
+    expect(await run('a', ['--dry-run'])).toMatch(/^0: .*split brain.*nothing was changed/s);
+    expect(await run('a', ['--json', '--yes'])).toBe('2: --json needs --dry-run');
     expect(await run('a')).toMatch(
       /^2: a: last entry \d+ of term \d+, from 2.*\(b c\).*with --yes/s,
     );
     expect(await run('a', [], 'b')).toMatch(/^1: .*expected b c, got "b"/s);
     expect(await run('a', ['--cancel'])).toMatch(/^1: refused: no recovery is pending/);
     expect(await run('a', ['--yes'])).toMatch(/^0: /);
+    expect(await dryRun('a', '--cancel')).toEqual({ code: 0, isPending: true, otherMembers: null });
     expect(await run('a', ['--cancel'])).toMatch(/^0: /);
     const unchanged = await startNode('a');
     expect(unchanged.raft.clusterID()).toBe(oldID);
@@ -185,8 +216,12 @@ describe('quorate recover', () => {
     await Promise.all(before.map(({ replica }) => replica.stopped));
     await rm(join(directory, 'b'), { recursive: true });
     const b = await startOne('b', tls);
+    expect(await dryRun('a', ...flags)).toHaveProperty(
+      'otherMembers',
+      expect.arrayContaining([{ id: 'b', address: peers.b, isVoter: true, isReachable: true }]),
+    );
     expect(await run('a', flags, 'c')).toMatch(
-      /^0: .*b at \S+ running without data.*bootstrap: false.*restart any empty.*start this server.*need no reset$/s,
+      /^0: .*b at \S+ running without data.*bootstrap: false.*restart any empty.*start this server.*need no reset/s,
     );
     const a = await startOne('a', tls);
     await b.replica.sync(GENEROUS_MS);

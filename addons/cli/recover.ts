@@ -18,7 +18,13 @@ import type { ConnectionFlags } from './connection.ts';
 import { findRecoveryBlocker, type MemberResponse, type Survivor } from './recovery-checks.ts';
 import { ALTERNATIVES, checkStartup } from './startup-checks.ts';
 import { queryFormerMembers } from './survey/former-members.ts';
-import { readSurvivor, type StoredSurvivor, type Stores, withStores } from './survivor.ts';
+import {
+  readSurvivor,
+  type StoredSurvivor,
+  type Stores,
+  withStoreCopies,
+  withStores,
+} from './survivor.ts';
 import { Exit, refusal } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { verify } from './verify.ts';
@@ -27,10 +33,27 @@ import { verify } from './verify.ts';
 export interface RecoverFlags extends ConnectionFlags {
   readonly yes?: boolean;
   readonly cancel?: boolean;
+  readonly dryRun?: boolean;
   /** The directory is a copy, so the stored addresses belong to a cluster that may keep running. */
   readonly copy?: boolean;
   /** The ID of the cluster whose entries may be given up. */
   readonly acceptDataLoss?: string;
+}
+
+/** Another member of the survivor's configuration. */
+interface OtherMember {
+  readonly id: string;
+  readonly address: string;
+  readonly isVoter: boolean;
+  readonly isReachable: boolean;
+}
+
+/** What `quorate recover` found. `--dry-run --json` prints it. */
+export interface RecoverReport {
+  /** True if a recovery had already been scheduled. */
+  readonly isPending: boolean;
+  /** `null` if they were not queried. */
+  readonly otherMembers: readonly OtherMember[] | null;
 }
 
 const NEW_CLUSTER = 'at its next start, this server becomes the only member of a new cluster';
@@ -94,8 +117,6 @@ function describe({ member: { id, address, suffrage }, status }: MemberResponse)
 /** Throws unless the operator confirms that the unreachable members are permanently lost. */
 async function confirm(terminal: Terminal, unreachable: readonly string[]): Promise<void> {
   const names = unreachable.map(printable).join(' ');
-  terminal.print('Unreachable servers may have newer writes, which will be lost.');
-  terminal.print('If they are still running, two clusters will accept writes (split brain).');
   const typed = await terminal.ask(`If they are permanently lost, type their IDs (${names}): `);
   if (typed === null) {
     const advice = `if the unreachable servers (${names}) are permanently lost, rerun with --yes`;
@@ -145,7 +166,7 @@ async function checkFormerMembers(
   terminal: Terminal,
   survivor: Survivor,
   flags: RecoverFlags,
-): Promise<void> {
+): Promise<OtherMember[]> {
   const { id, members } = survivor;
   const responses = await queryFormerMembers(members, flags);
   const others = responses.filter(({ member }) => member.id !== id);
@@ -153,10 +174,18 @@ async function checkFormerMembers(
   const objection = findRecoveryBlocker(survivor, responses);
   if (objection !== null) throw refusal(objection);
   const responded = responses.flatMap(({ status }) => (isError(status) ? [] : [status.id]));
-  const unreachable = others
-    .map(({ member }) => member.id)
-    .filter((name) => !responded.includes(name));
-  if (!flags.yes && unreachable.length > 0) await confirm(terminal, unreachable);
+  const found = others.map(({ member }) => ({
+    id: member.id,
+    address: member.address,
+    isVoter: member.suffrage === ServerSuffrage.Voter,
+    isReachable: responded.includes(member.id),
+  }));
+  const unreachable = found.filter((one) => !one.isReachable).map((one) => one.id);
+  if (flags.yes || unreachable.length === 0) return found;
+  terminal.print('Unreachable servers may have newer writes, which will be lost.');
+  terminal.print('If they are still running, two clusters will accept writes (split brain).');
+  if (!flags.dryRun) await confirm(terminal, unreachable);
+  return found;
 }
 
 async function request(
@@ -165,7 +194,7 @@ async function request(
   stores: Stores,
   flags: RecoverFlags,
   hasSnapshotFault: boolean,
-): Promise<void> {
+): Promise<OtherMember[] | null> {
   const { id, lastIndex, lastTerm, writtenMs, members, loss } = survivor;
   const hasDatabase = (await readRecord(stores.stable, DATABASES_RECORD)).length > 0;
   if (hasSnapshotFault) checkSnapshotFault(survivor, hasDatabase, flags);
@@ -176,7 +205,8 @@ async function request(
   );
   if (loss) terminal.print(`the recovery gives up ${describeLoss(loss)}: ${loss.reason}`);
   if (flags.copy) for (const line of COPY_WARNING) terminal.print(line);
-  else await checkFormerMembers(terminal, survivor, flags);
+  const others = flags.copy ? null : await checkFormerMembers(terminal, survivor, flags);
+  if (flags.dryRun) return others;
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
   const acceptLossAfter = hasSnapshotFault ? lastIndex : undefined;
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false, acceptLossAfter });
@@ -184,6 +214,7 @@ async function request(
   const isReplica = (await readRecord(stores.stable, CLUSTER_NAME)) !== '';
   const steps = (flags.copy ? nextStepsForCopy : nextSteps)(survivor.clusterID, isReplica);
   for (const line of [...outcome, labelAdvice(steps)]) terminal.print(line);
+  return others;
 }
 
 /**
@@ -194,7 +225,7 @@ export async function recover(
   directory: string,
   flags: RecoverFlags,
   terminal: Terminal,
-): Promise<void> {
+): Promise<RecoverReport> {
   const { mayStart, hasUsableStores, lines } = await verify(directory);
   if (!hasUsableStores) {
     for (const line of lines) terminal.print(line);
@@ -203,7 +234,7 @@ export async function recover(
   const hasSnapshotFault = !mayStart;
   for (const line of lines) if (hasSnapshotFault && line.startsWith('bad:')) terminal.print(line);
   const places = await findDataPaths(directory);
-  return withStores(places, async (stores) => {
+  return (flags.dryRun ? withStoreCopies : withStores)(places, async (stores) => {
     const waiting = await readRecord(stores.stable, RECOVERY);
     if (waiting?.isRestore) {
       const advice = `to discard the backup: ${QUORATE} reset ${directory}`;
@@ -215,9 +246,14 @@ export async function recover(
     if (waiting?.hasBegun) {
       throw refusal('a recovery has begun here: start the server to complete it');
     }
-    if (flags.cancel) return cancel(terminal, stores.stable);
+    const isPending = waiting !== null;
+    if (flags.cancel) {
+      if (!flags.dryRun) await cancel(terminal, stores.stable);
+      return { isPending, otherMembers: null };
+    }
     const survivor = await readSurvivor(places, stores);
     await checkStartup(directory, places, stores.stable, hasSnapshotFault ? survivor : null);
-    return request(terminal, survivor, stores, flags, hasSnapshotFault);
+    const otherMembers = await request(terminal, survivor, stores, flags, hasSnapshotFault);
+    return { isPending, otherMembers };
   });
 }

@@ -1,17 +1,21 @@
 import { dirname } from 'node:path';
-import type { LogStore, StableStore } from '../../index.ts';
+import { type LogStore, LogType, type StableStore } from '../../index.ts';
+import { utf8 } from '../../internal/bytes.ts';
 import { IDENTITY, KEY_CURRENT_TERM, readRecord, readStoppedLog } from '../../raft/internal.ts';
 import { parseSnapshotName } from '../../snapshot/internal.ts';
-import { openerOf } from '../../store/internal.ts';
+import { newInmemStore } from '../../store/index.ts';
+import { openerOf, StoreReader } from '../../store/internal.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/index.ts';
 import { isDisklessWorker } from '../admin/diskless-workers.ts';
 import { type DataPaths, NotADataDirectory } from '../admin/stored/data-paths.ts';
 import { readSnapshots, skippedAmong } from '../admin/stored/read-snapshots.ts';
-import { readStoredFormat } from '../admin/stored/read-store.ts';
+import { readStoredEntries, readStoredFormat } from '../admin/stored/read-store.ts';
 import type { Survivor } from './recovery-checks.ts';
 import type { SnapshotState } from './startup-checks.ts';
+
+const NO_LOG = 'the directory contains only snapshots and no log';
 
 /** The stores of a stopped server; one object may be both. */
 export interface Stores {
@@ -32,7 +36,7 @@ export async function withStores<T>(
   work: (stores: Stores) => Promise<T>,
 ): Promise<T> {
   if (store === undefined) {
-    throw new NotADataDirectory('the directory contains only snapshots and no log');
+    throw new NotADataDirectory(NO_LOG);
   }
   const first = await openStore(store);
   let second = first;
@@ -45,6 +49,32 @@ export async function withStores<T>(
   } finally {
     await Promise.all([first.close(), second.close()]);
   }
+}
+
+/**
+ * Runs `work` on an in-memory copy of verified stores, without the commands' data. Opening the
+ * stores themselves would write to them.
+ */
+export async function withStoreCopies<T>(
+  { stores }: DataPaths,
+  work: (stores: Stores) => Promise<T>,
+): Promise<T> {
+  if (stores.length === 0) throw new NotADataDirectory(NO_LOG);
+  const copy = newInmemStore();
+  for (const path of stores) {
+    for await (const entry of readStoredEntries(path)) {
+      // In a verified log, a snapshot covers any gap and the entries before it.
+      if (entry.index > copy.lastIndex() + 1) copy.deleteRange(0, copy.lastIndex());
+      copy.storeLog(entry.type === LogType.LogCommand ? { ...entry, data: null } : entry);
+    }
+    const reader = await StoreReader.open(path);
+    try {
+      for await (const { name, read } of reader?.values() ?? []) copy.set(utf8(name), read());
+    } finally {
+      await reader?.close();
+    }
+  }
+  return work({ logs: copy, stable: copy });
 }
 
 /** A survivor, as read from its data directory. */
