@@ -35,20 +35,16 @@ require_newest_data() {
 
 # The pod count says nothing about the membership, so this reads the survivor's configuration.
 require_lost_quorum() {
-  local output others pod voters=1 usable=1
-  # Without --yes, the command lists the other members and stops at its prompt.
-  if output=$(quorate_tls "$survivor" recover "$DATA_DIR" 2>&1); then return; fi
-  if [[ $output != *'cannot prompt without a terminal'* ]]; then
-    roll_back "$survivor"
-    refuse "cannot recover $survivor: $output"$'\n'"$INSTEAD"$'\n'"$IF_COPIED"
-  fi
-  others=$(sed -n '/may have become a voter$/d; s/^\([^ ]*\) at .*: unreachable .*/\1/p' <<<"$output")
+  local report others pod voters=1 usable=1
+  report=$(quorate_tls "$survivor" recover "$DATA_DIR" --dry-run --json) ||
+    refuse "cannot recover $survivor, for the reason above."$'\n'"$INSTEAD"$'\n'"$IF_COPIED"
+  if [[ $(jq 'all(.otherMembers[]; .isReachable)' <<<"$report") == true ]]; then return; fi
+  others=$(jq -r '.otherMembers[] | select(.isVoter and (.isReachable | not)).id' <<<"$report")
   for pod in $others; do
     voters=$((voters + 1))
     if contains "$pods" "$pod" && contains "$intact" "$pod"; then usable=$((usable + 1)); fi
   done
   if ((usable * 2 <= voters)); then return; fi
-  roll_back "$survivor"
   refuse "$usable of $voters voters have their data and a pod, which is a quorum. They will elect" \
     'a leader once they can reach each other: check status.sh and their logs. If one of them can' \
     'no longer start or vote, add it to the arguments.'$'\n'"$IF_COPIED"
@@ -76,8 +72,8 @@ if [[ $procedure != "recover.sh $survivor" || $phase != starting ]]; then
   procedure="recover.sh $survivor"
   stop_replicas
   require_newest_data
-  begin_rewriting "$survivor"
   $is_copy || require_lost_quorum
+  begin_rewriting "$survivor"
   schedule_recovery "$survivor"
   set_data_aside "$(except "$volumes" "$survivor")"
   finish_rewriting

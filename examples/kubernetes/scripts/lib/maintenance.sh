@@ -225,6 +225,12 @@ schedule_recovery() {
     fail "cannot recover $1: $output"$'\n''Run this script again, or run cancel.sh.'
 }
 
+# cancel_recovery POD: succeeds if no recovery is pending afterward.
+cancel_recovery() {
+  quorate "$1" recover "$DATA_DIR" --cancel >/dev/null 2>&1 ||
+    [[ $(quorate "$1" recover "$DATA_DIR" --cancel --dry-run --json | jq .isPending) == false ]]
+}
+
 # set_data_aside PODS: moves each data directory with one atomic rename.
 set_data_aside() {
   local pod
@@ -242,7 +248,7 @@ set_data_aside() {
 # roll_back PODS: puts back the data that was set aside. What it deletes in exchange is a copy of a
 # backup on which no replica has run, or a directory without data.
 roll_back() {
-  local pod output survivor
+  local pod survivor
   aside=$(control aside)
   survivor=$(control survivor)
   log 'Rolling back the unfinished changes to the volumes'
@@ -250,8 +256,7 @@ roll_back() {
     on_volume "$pod" "[ -e '$aside' ] || exit 0
       rm -rf $DATA_DIR; mv -T $aside $DATA_DIR; sync /data /data/aside" || hold "$pod"
     if [[ $pod == "$survivor" ]] && ! on_volume "$pod" "test ! -e $DATA_DIR/raft" 2>/dev/null; then
-      output=$(quorate "$pod" recover "$DATA_DIR" --cancel 2>&1) ||
-        [[ $output == *'no recovery is pending'* ]] || hold "$pod"
+      cancel_recovery "$pod" || hold "$pod"
     fi
   done
   phase=stopping
