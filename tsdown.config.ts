@@ -87,7 +87,7 @@ export default defineConfig([
     outDir: 'dist/bundle/addons/cli',
     platform: 'node',
     minify: true,
-    // With this optional dependency, cli-table3 would colour its borders even in a pipe.
+    // With this optional dependency, cli-table3 would color its borders even in a pipe.
     deps: { neverBundle: ['@colors/colors/safe'], onlyBundle: false },
     plugins: [cliAssets],
   },

@@ -3,7 +3,7 @@ import { hasMethod } from './type-guards.ts';
 
 /**
  * A byte stream that another component may read completely, partly or not at all. Its owner can
- * release the rest afterwards, exactly once.
+ * release the rest afterward, exactly once.
  */
 export class ReleasableReader implements AsyncIterable<Uint8Array> {
   /** The underlying stream. Iterate the `ReleasableReader` instead. */

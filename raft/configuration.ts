@@ -5,11 +5,11 @@ import { assertArray } from '../internal/validators.ts';
 export const MAX_SERVERS = 1000;
 
 /**
- * Determines whether a server counts towards quorum (thesis §4.2.1). The values match Go's and are
+ * Determines whether a server counts toward quorum (thesis §4.2.1). The values match Go's and are
  * stored in the log. Go: `ServerSuffrage`.
  */
 export const ServerSuffrage = Object.freeze({
-  /** Votes in elections and counts towards committing entries. */
+  /** Votes in elections and counts toward committing entries. */
   Voter: 0,
   /** Receives the log, but has no vote. */
   Nonvoter: 1,

@@ -41,7 +41,7 @@ export interface AddVoterOptions extends TimeoutOptions {
    * Skips the leader's safety checks and makes the change immediately, as Go does. Default: false.
    *
    * A server is then added even if it is unreachable or holds another cluster's data. An
-   * unreachable voter still counts towards quorum. On a single-node cluster, the call succeeds
+   * unreachable voter still counts toward quorum. On a single-node cluster, the call succeeds
    * without the new voter, but nothing else commits until that server is up. A voter is demoted or
    * removed even if a quorum of the remaining voters is unreachable, which leaves the cluster
    * leaderless until they return.
@@ -308,11 +308,11 @@ export interface RaftNode {
    * then fails the call with {@link ErrLeadershipLost}, and stays diverged until you restore again.
    *
    * A restore is atomic in a single-voter cluster, so restore there and add the other servers
-   * afterwards. If the node crashes, or an error leaves the outcome unknown, retry on the leader.
+   * afterward. If the node crashes, or an error leaves the outcome unknown, retry on the leader.
    *
    * @param meta the snapshot's version, index and size in bytes, as returned by `open()`
    * @param reader the snapshot's `meta.size` bytes; consumed once, and only if this node is leader.
-   *   As in Go, the caller closes it afterwards
+   *   As in Go, the caller closes it afterward
    * @param timeout how long the request may wait in the queue, in milliseconds; 0 for no limit
    * @returns a future. Errors, grouped by their effect on the state:
    * - unchanged: {@link ErrNotLeader}, {@link ErrEnqueueTimeout}, `ERR_RESTORE_IN_PROGRESS`,

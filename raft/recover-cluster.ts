@@ -150,7 +150,7 @@ async function dropLog(logs: LogStore): Promise<void> {
  * read the configuration from a `peers.json`, see `readConfigJSON`. Go: `RecoverCluster`.
  *
  * @param conf the node's settings; recovery uses its logging settings, clock and `skipEntries`
- * @param fsm used to rebuild the state, so start the node with a fresh instance afterwards. A
+ * @param fsm used to rebuild the state, so start the node with a fresh instance afterward. A
  *   `DurableFSM` resumes from its position, and the node starts with the same database
  * @param logs emptied once the new snapshot is durable
  * @param stable its term is raised to the last entry's term if needed; the vote is unchanged

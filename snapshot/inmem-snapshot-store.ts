@@ -23,7 +23,7 @@ interface StoredSnapshot {
 /**
  * Stores only the newest snapshot, in memory. Intended for tests and simulations.
  *
- * Unlike in Go, a new snapshot replaces the previous one only when it is closed, so cancelling it
+ * Unlike in Go, a new snapshot replaces the previous one only when it is closed, so canceling it
  * loses nothing. Go: `InmemSnapshotStore`.
  */
 export class InmemSnapshotStore implements SnapshotStore {
@@ -112,7 +112,7 @@ export class InmemSnapshotSink implements ReadableSnapshotSink {
     return chunk.length;
   }
 
-  /** Opens the data written so far for reading. Do not write afterwards. No Go equivalent. */
+  /** Opens the data written so far for reading. Do not write afterward. No Go equivalent. */
   async read(): Promise<OpenSnapshot> {
     const { meta, chunks } = this.#contents();
     return { meta, reader: new ClosingReader(readChunks(chunks)) };

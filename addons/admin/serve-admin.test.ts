@@ -16,7 +16,7 @@ import {
   newTCPTransportWithConfig,
 } from '../../transport/index.ts';
 import { PROTOCOL_HEADER } from './protocol/frames.ts';
-import { AdminClient, diallerOver } from './requests/admin-client.ts';
+import { AdminClient, dialerOver } from './requests/admin-client.ts';
 import { decodeBody, encodeBody } from './requests/bodies.ts';
 import { STATUS } from './requests/status.ts';
 import { serveAdmin } from './serve-admin.ts';
@@ -41,7 +41,7 @@ async function start(transport: Transport) {
 
 async function newClient() {
   const layer = await newTCPStreamLayer('127.0.0.1:0', null);
-  const client = new AdminClient(diallerOver(layer), systemClock, '');
+  const client = new AdminClient(dialerOver(layer), systemClock, '');
   onTestFinished(() => client.close().then(() => layer.close()));
   const request = { kind: STATUS.kind, body: encodeBody(null), timeoutMs: GENEROUS_MS };
   return async (address: string) =>

@@ -20,14 +20,14 @@ const LIMITS: RequestLimits = {
 };
 
 /** Serves the admin API on the Raft port of a node that is not a replica. */
-export function adminProtocol(target: Omit<AdminTarget, 'dialler'>): Protocol {
+export function adminProtocol(target: Omit<AdminTarget, 'dialer'>): Protocol {
   return {
     header: PROTOCOL_HEADER,
     serve(layer, raft) {
       warnIfExposed(layer, target.logger);
       const admin = new AdminServer({
         ...target,
-        dialler: { requests: layer.dial, raft: raft.dial },
+        dialer: { requests: layer.dial, raft: raft.dial },
       });
       const server = new RequestServer({
         layer,

@@ -18,7 +18,7 @@ import type { RaftProbeResult } from '../admin/diagnosis/status-responses.ts';
 import {
   AdminClient,
   DialError,
-  diallerOver,
+  dialerOver,
   type EncodedRequest,
 } from '../admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../admin/requests/bodies.ts';
@@ -156,11 +156,11 @@ export class Connection {
     this.#layer = layer;
     this.closeHint = closeHint;
     this.hasTLS = hasTLS;
-    const newClient = () => new AdminClient(diallerOver(layer), systemClock, tokenFromEnv());
+    const newClient = () => new AdminClient(dialerOver(layer), systemClock, tokenFromEnv());
     this.#clients = { status: newClient(), admin: newClient() };
   }
 
-  /** Calls `use` with a connection, and closes it afterwards. */
+  /** Calls `use` with a connection, and closes it afterward. */
   static async use<T>(flags: ConnectionFlags, use: (open: Connection) => Promise<T>): Promise<T> {
     const header = parseHeader(flags);
     const port = await openLayer(flags);
@@ -181,7 +181,7 @@ export class Connection {
 
   /**
    * Sends a request, authenticating with `QUORATE_ADMIN_TOKEN` if the server requires it. If the
-   * server cannot be dialled, a member that responded to a survey relays the request.
+   * server cannot be dialed, a member that responded to a survey relays the request.
    *
    * Rejects with the server's error, `ERR_DIAL`, `ERR_CONNECTION_LOST` or `ERR_TRANSPORT_TIMEOUT`.
    * After the last two, the request may still have been executed.

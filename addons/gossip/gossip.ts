@@ -160,7 +160,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
   /**
    * Announces a graceful leave, so that other members mark this node `left` rather than `failed`.
    * Resolves when the broadcast completes, or after 5 seconds. Call {@link Gossip.close}
-   * afterwards. Go: `Leave`.
+   * afterward. Go: `Leave`.
    */
   async leave(): Promise<void> {
     await paced(this.#clock, this.#leave());

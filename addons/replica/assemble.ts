@@ -51,7 +51,7 @@ import type { ReplicaRunner } from './runner.ts';
 import type { NewRaft, RunnerParts } from './runner-parts.ts';
 import { Secrets } from './secrets.ts';
 
-/** The behaviour that differs between Node, browsers and the simulator. */
+/** The behavior that differs between Node, browsers and the simulator. */
 export interface Platform {
   /** The default for `voter`. */
   readonly isVoter: boolean;

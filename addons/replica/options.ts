@@ -141,7 +141,7 @@ export interface AllReplicaOptions<
    *
    * The state machine must start empty. One that an earlier replica used is rejected unless its
    * `snapshot()` returns no items. A `DurableMachine` instead keeps its state, which is tied to
-   * `data`; open its database before starting the replica and close it afterwards.
+   * `data`; open its database before starting the replica and close it afterward.
    */
   readonly machine: M & BufferCheck<M>;
   /**

@@ -5,7 +5,7 @@ import { GENEROUS_MS, until } from '../../dev/fixtures/real-world.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { newTLSStreamLayer } from '../../transport/stream/tls-stream-layer.ts';
-import { AdminClient, diallerOver } from '../admin/requests/admin-client.ts';
+import { AdminClient, dialerOver } from '../admin/requests/admin-client.ts';
 import { encodeBody } from '../admin/requests/bodies.ts';
 import { STATUS } from '../admin/requests/status.ts';
 
@@ -22,7 +22,7 @@ it('disconnects a revoked admin client, while every write succeeds', async () =>
   const cluster = await replicaCluster(() => ({ tls, logger }));
   const servers = INITIAL_VOTERS.map((id) => cluster.server(id));
   const layer = await newTLSStreamLayer('127.0.0.1:0', null, { ...stolen, logger: silentLogger });
-  const client = new AdminClient(diallerOver(layer), systemClock, '');
+  const client = new AdminClient(dialerOver(layer), systemClock, '');
   onTestFinished(() => client.close().then(() => layer.close()));
   const request = { kind: STATUS.kind, body: encodeBody(null), timeoutMs: GENEROUS_MS };
   await client.call(cluster.addresses.a, request);

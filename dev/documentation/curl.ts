@@ -5,7 +5,7 @@ export interface CurlRequest {
   readonly body: string | null;
 }
 
-/** Splits a shell line into words, honouring single quotes. */
+/** Splits a shell line into words, honoring single quotes. */
 function splitWords(line: string): string[] {
   return [...line.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain ?? '');
 }

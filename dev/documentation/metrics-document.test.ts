@@ -29,7 +29,7 @@ it('lists exactly the defined metrics in docs/operations/monitoring.md, grouped 
   expect(paragraphs.filter((text) => text.includes('| `raft.'))).toEqual(tables);
 });
 
-it('has legacy names for exactly the metrics labelled peer_id, as documented', () => {
+it('has legacy names for exactly the metrics labeled peer_id, as documented', () => {
   expect(specs.filter(([, spec]) => spec.hasLegacyName)).toEqual(
     specs.filter(([, spec]) => spec.label === 'peer_id'),
   );

@@ -1,4 +1,4 @@
-/** Renders ANSI-coloured terminal output as SVG. */
+/** Renders ANSI-colored terminal output as SVG. */
 import type { Terminal } from '../../addons/cli/terminal/terminal.ts';
 
 const ESCAPE = '\u001B';

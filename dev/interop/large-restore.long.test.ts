@@ -76,7 +76,7 @@ it.each<{ fsm: string; followers: Kind }>([
     const logs = cluster.processes.map(({ log }) => log);
     expect(code, [out, err, ...logs].join('\n')).toBe(0);
 
-    await cluster.requestLeader('apply', set('afterwards'));
+    await cluster.requestLeader('apply', set('afterward'));
     expect(await cluster.waitForConvergence()).toMatchObject({ size: OBJECTS + 1 });
     for (const id of cluster.running()) {
       expect(await cluster.request(id, 'get', { key: 'mistake' })).toMatchObject({ value: null });

@@ -5,21 +5,21 @@ import type { Rolldown } from 'tsdown';
 
 const PAGE = 'addons/cli/dashboard/page';
 
-/** The licence texts of the npm packages that contain `files`. */
-function licencesOf(files: readonly string[]): string {
+/** The license texts of the npm packages that contain `files`. */
+function licensesOf(files: readonly string[]): string {
   const folders = files.flatMap(
     (file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file.replaceAll('\\', '/'))?.[0] ?? [],
   );
   const texts = [...new Set(folders)].map((folder) => {
-    const licence = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
-    if (licence === undefined) throw new Error(`${folder} has no licence file`);
-    const text = readFileSync(join(folder, licence), 'utf8');
+    const license = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
+    if (license === undefined) throw new Error(`${folder} has no license file`);
+    const text = readFileSync(join(folder, license), 'utf8');
     return `=== ${folder.split('node_modules/').at(-1)}\n\n${text}`;
   });
   return texts.sort().join('\n');
 }
 
-/** A tsdown plugin that emits the dashboard as one HTML file, and the licences of bundled code. */
+/** A tsdown plugin that emits the dashboard as one HTML file, and the licenses of bundled code. */
 export const cliAssets: Rolldown.Plugin = {
   name: 'cli-assets',
   async generateBundle() {
@@ -43,6 +43,6 @@ export const cliAssets: Rolldown.Plugin = {
       ...Object.keys(metafile.inputs),
       'node_modules/modern-tar',
     ];
-    this.emitFile({ type: 'asset', fileName: 'LICENSES.txt', source: licencesOf(files) });
+    this.emitFile({ type: 'asset', fileName: 'LICENSES.txt', source: licensesOf(files) });
   },
 };

@@ -109,7 +109,7 @@ it('logs errors, retries, observes the leader and shuts down in a Fastify servic
   onTestFinished(() => rm(directory, { recursive: true }));
   const listen = () => newTCPTransport('127.0.0.1:0', null, 3, TIMEOUT_MS);
 
-  // The first request arrives before the election. A sole voter cannot lose leadership afterwards.
+  // The first request arrives before the election. A sole voter cannot lose leadership afterward.
   const transportA = await listen();
   const a = await startService('a', directory, transportA);
   await a.raft.bootstrapCluster({

@@ -63,7 +63,7 @@ it("responds to a Go leader's pipeline in order and closes it on the first error
   await expect(replies.next()).rejects.toThrow('not this one');
 });
 
-it('does not send TimeoutNow once the transfer is cancelled', async () => {
+it('does not send TimeoutNow once the transfer is canceled', async () => {
   const caller = await open();
   const server = await open();
   const sending = caller.timeoutNow('id', server.localAddr(), new TimeoutNowRequest(), () => false);

@@ -47,7 +47,7 @@ export class WatchedFile {
   }
 
   /**
-   * Throws `ERR_STORE_WRITE` if the file is gone. Call it between a write and its acknowledgement.
+   * Throws `ERR_STORE_WRITE` if the file is gone. Call it between a write and its acknowledgment.
    * It calls `stat` at most once per second and needs no timer.
    */
   check(): void {

@@ -55,7 +55,7 @@ export class Encoder {
     this.#largestCopied = largestCopied;
   }
 
-  /** Returns the output. The encoder must not be used afterwards. */
+  /** Returns the output. The encoder must not be used afterward. */
   finish(): Uint8Array {
     return this.#parts.length === 0 ? this.#rest() : concatBytes(this.parts());
   }

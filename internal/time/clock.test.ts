@@ -33,11 +33,11 @@ describe('systemClock', () => {
     expect(systemClock.monotonicMs() - before).toBeCloseTo(60_000);
   });
 
-  it('fires a timer once, and never fires a cancelled timer', async () => {
+  it('fires a timer once, and never fires a canceled timer', async () => {
     const fired: string[] = [];
     const timer = systemClock.setTimer(1, () => fired.push('once'));
-    const cancelled = systemClock.setTimer(1, () => fired.push('cancelled'));
-    cancelled.cancel();
+    const canceled = systemClock.setTimer(1, () => fired.push('canceled'));
+    canceled.cancel();
     await new Promise((resolve) => systemClock.setTimer(30, () => resolve(undefined)));
     timer.cancel();
     expect(fired).toEqual(['once']);

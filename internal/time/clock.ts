@@ -2,7 +2,7 @@ import { checkSyncMethods } from '../callbacks.ts';
 import { canProbePool, probePool } from '../thread-pool.ts';
 import { Timestamp } from './timestamp.ts';
 
-/** A running timer. Cancelling it after it has fired does nothing. */
+/** A running timer. Canceling it after it has fired does nothing. */
 export interface TimerHandle {
   /** Cancels the timer. */
   cancel(): void;
@@ -26,7 +26,7 @@ export interface Clock {
   afterIO(resume: () => void): void;
   /**
    * Calls `resume` once a task submitted to the thread pool now has been given a thread. Time spent
-   * queued does not count towards disk timeouts. If omitted, no queueing is assumed.
+   * queued does not count toward disk timeouts. If omitted, no queuing is assumed.
    *
    * @internal
    */

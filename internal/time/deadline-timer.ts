@@ -49,7 +49,7 @@ export class DeadlineTimer {
   }
 
   #expire(): void {
-    // Set or cancelled since the platform's timer fired.
+    // Set or canceled since the platform's timer fired.
     if (this.#deadlineMs === null || this.#handle !== null) return;
     const lateMs = this.#lateMs(this.#deadlineMs);
     if (lateMs < -TOLERANCE_MS) {

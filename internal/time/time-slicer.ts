@@ -44,7 +44,7 @@ export class TimeSlices {
     this.#startMs = this.#clock.monotonicMs();
   }
 
-  /** Lets timers and I/O run, and starts a new slice. Rejects if the work was cancelled. */
+  /** Lets timers and I/O run, and starts a new slice. Rejects if the work was canceled. */
   async next(): Promise<void> {
     const clock = this.#clock;
     // The first call may resume in the current turn of the event loop, before any timer has run.

@@ -112,7 +112,7 @@ export type MainInput =
   | { readonly kind: 'catchUp'; readonly catchUp: CatchUp }
   /** Re-evaluates a pending removal: a quorum may have replied, or it may have timed out. */
   | { readonly kind: 'decideRemoval'; readonly removal: Removal }
-  /** The caller cancelled a configuration change. */
+  /** The caller canceled a configuration change. */
   | { readonly kind: 'stopCatchUp'; readonly requestID: RequestID }
   | { readonly kind: 'verify'; readonly requestID: RequestID }
   | { readonly kind: 'readIndex'; readonly requestID: RequestID }

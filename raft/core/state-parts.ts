@@ -232,7 +232,7 @@ export class Progress {
   confirmedRound = 0;
   /**
    * Set while the server is not a member yet: the leader first checks its identity, then sends the
-   * log (`membership/new-server.ts`). Its replies do not count towards a quorum.
+   * log (`membership/new-server.ts`). Its replies do not count toward a quorum.
    */
   joining: 'verifying' | 'catching-up' | null = null;
   /**
@@ -271,7 +271,7 @@ export class Progress {
 /**
  * A server that is being added or promoted (thesis §4.2.1). The leader verifies its identity,
  * replicates the log, and adds it only when it has nearly caught up: a server that has never
- * responded must not count towards a quorum.
+ * responded must not count toward a quorum.
  */
 export interface CatchUp {
   readonly change: ConfigurationChange;

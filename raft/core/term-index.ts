@@ -14,7 +14,7 @@ export interface TermRun {
  *     term    1  1  2  2  2  4        5  5
  *     runs   [1–2:1][3–5:2][6–6:4]   [9–10:5]      a user restore leaves a gap
  *
- * Invariant: runs are sorted, do not overlap, and neighbouring runs without a gap differ in term.
+ * Invariant: runs are sorted, do not overlap, and neighboring runs without a gap differ in term.
  */
 export class TermIndex {
   readonly #runs: TermRun[];

@@ -218,7 +218,7 @@ export function instrumentsOf<Name extends MetricName>(
 export interface MetricSink {
   /** False while measurements are discarded, so the node can skip them. May change at runtime. */
   readonly isRecording: boolean;
-  /** Records one value, labelled with the server ID `peer` if given. Never throws. */
+  /** Records one value, labeled with the server ID `peer` if given. Never throws. */
   record(name: MetricName, value: number, peer?: string): void;
 }
 

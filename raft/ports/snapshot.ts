@@ -96,12 +96,12 @@ export interface SnapshotSink {
   write(chunk: Uint8Array): Promise<number>;
   /**
    * Makes the snapshot durable and visible. Does nothing if the sink is already closed or
-   * cancelled. If it rejects, the store has either the whole snapshot or none of it. Go:
+   * canceled. If it rejects, the store has either the whole snapshot or none of it. Go:
    * `SnapshotSink.Close`.
    */
   close(): Promise<void>;
   /**
-   * Discards the snapshot. Does nothing if the sink is already closed or cancelled. Go:
+   * Discards the snapshot. Does nothing if the sink is already closed or canceled. Go:
    * `SnapshotSink.Cancel`.
    */
   cancel(): Promise<void>;

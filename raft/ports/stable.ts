@@ -233,7 +233,7 @@ export const NEEDED_SNAPSHOT = stableRecord('NeededSnapshot', parseSnapshotEnd, 
 export interface RecoveryRequest {
   /** The random ID of the new cluster. */
   readonly clusterID: string;
-  /** True once recovery may have applied uncommitted entries, so it cannot be cancelled. */
+  /** True once recovery may have applied uncommitted entries, so it cannot be canceled. */
   readonly hasBegun: boolean;
   /** True if the state comes from a backup snapshot, which is written after this request. */
   readonly isRestore?: boolean | undefined;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { standaloneTransport } from '../../dev/fixtures/behaviour.ts';
+import { standaloneTransport } from '../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../dev/fixtures/core.ts';
 import { hideDefaultLog } from '../../dev/fixtures/hide-log.ts';
 import { ExtendedHookedStore, HookedStore } from '../../dev/fixtures/hooked-store.ts';
@@ -216,7 +216,7 @@ describe('shutdown', () => {
 });
 
 // Covers invariant 1: stop at the first failed write
-describe('fail-stop behaviour', () => {
+describe('fail-stop behavior', () => {
   // Go: hashicorp/raft#163, hashicorp/raft#503, hashicorp/raft#683
   it.each([
     ['a follower', 'throws'],

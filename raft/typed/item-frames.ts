@@ -172,7 +172,7 @@ const DONE: IteratorReturnResult<undefined> = Object.freeze({ done: true, value:
 /**
  * Reads consecutive item lists written by {@link writeItems}. It waits only when it
  * needs the next chunk or its time slice is used up, so an item costs one promise. It never reads
- * ahead, and the time that the caller spends on an item counts towards the slice.
+ * ahead, and the time that the caller spends on an item counts toward the slice.
  */
 export class FrameReader {
   readonly #source: AsyncIterator<Uint8Array>;

@@ -42,7 +42,7 @@ describe('snapshot isolation', () => {
   });
 });
 
-it('reads immutable items during persist() and releases them afterwards', async () => {
+it('reads immutable items during persist() and releases them afterward', async () => {
   const steps: string[] = [];
   function* read() {
     yield steps.push('read');

@@ -82,7 +82,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
    * buffer, although the disk write may still be in progress. Go: `FileSnapshotSink.Write`.
    *
    * An I/O error may surface in this call, a later one or `close()`; the snapshot must then be
-   * cancelled. Rejects with `ERR_SNAPSHOT_CLOSED` after `close()` or `cancel()`, and with
+   * canceled. Rejects with `ERR_SNAPSHOT_CLOSED` after `close()` or `cancel()`, and with
    * `ERR_INVALID_ARGUMENT` if `chunk` is not a `Uint8Array`.
    */
   write(chunk: Uint8Array): Promise<number> {
@@ -96,10 +96,10 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
 
   /**
    * Calls `write` with the state file's path so that a worker thread can write the entire state. No
-   * further writes are allowed afterwards. Resolves with false if worker threads cannot access the
+   * further writes are allowed afterward. Resolves with false if worker threads cannot access the
    * file or data has already been written. No Go equivalent.
    *
-   * If `write` rejects, its error propagates and the snapshot must be cancelled. Rejects with
+   * If `write` rejects, its error propagates and the snapshot must be canceled. Rejects with
    * `ERR_SNAPSHOT_CLOSED` after `close()` or `cancel()`.
    */
   writeInWorkerThread(
@@ -110,8 +110,8 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   /**
-   * Syncs the state and opens it for reading. No further writes are allowed afterwards. After an
-   * I/O error, the snapshot must be cancelled. Rejects with `ERR_SNAPSHOT_CLOSED` after `close()`
+   * Syncs the state and opens it for reading. No further writes are allowed afterward. After an
+   * I/O error, the snapshot must be canceled. Rejects with `ERR_SNAPSHOT_CLOSED` after `close()`
    * or `cancel()`. No Go equivalent.
    */
   read(): Promise<OpenSnapshot<ClosableReader>> {

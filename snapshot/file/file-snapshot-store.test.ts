@@ -120,7 +120,7 @@ describe('FileSnapshotStore', () => {
   });
 
   // Go: TestFileSS_CancelSnapshot
-  it('removes a cancelled snapshot', async () => {
+  it('removes a canceled snapshot', async () => {
     const store = await openStore();
     const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
     await sink.write(utf8('data'));
@@ -197,7 +197,7 @@ describe('FileSnapshotStore', () => {
     expect((await store.list()).map(({ id }) => id)).toEqual([...ids].reverse());
   });
 
-  it('lists the latest snapshot of an index first, even if the clock moved backwards', async () => {
+  it('lists the latest snapshot of an index first, even if the clock moved backward', async () => {
     let seconds = 1_700_000_000;
     const clock = { wallTime: () => new Timestamp(seconds, 0) };
     const init = { fileSystem: nodeFileSystem, logger: silentLogger, clock };

@@ -252,7 +252,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
 
   /**
    * Returns a name that sorts after all others with the same term and index, even if the clock
-   * moved backwards. Otherwise an older snapshot would take precedence over a recovered one.
+   * moved backward. Otherwise an older snapshot would take precedence over a recovered one.
    */
   async #nextName(term: number, index: number): Promise<string> {
     let ms = Math.max(this.#clock.wallTime().getTime(), this.#lastNameMs + 1);

@@ -22,7 +22,7 @@ export interface WorkerSnapshotSink extends SnapshotSink {
   /**
    * Calls `write` to write the entire state, bypassing {@link SnapshotSink.write}. Does nothing and
    * resolves with false if the sink does not support this. If `write` rejects, its error propagates
-   * and the snapshot must be cancelled.
+   * and the snapshot must be canceled.
    *
    * @param write fills the file at `path`, which exists and is empty, and makes it durable.
    *   Resolves with its length and CRC-64 (8 bytes)

@@ -15,7 +15,7 @@ export interface SnapshotWorkerOptions {
   /**
    * The thread's heap limit in MiB, 16 or more. A thread that exceeds it is terminated. With
    * `withSnapshotWorker`, the node then takes its snapshots on the main thread until it restarts.
-   * With `newWorkerFSM`, the node stops. Buffers do not count towards the limit, and a single
+   * With `newWorkerFSM`, the node stops. Buffers do not count toward the limit, and a single
    * allocation far beyond it can abort the whole process. Node's `--max-old-space-size` flag
    * overrides this option. Default: Node's limit for worker threads.
    */

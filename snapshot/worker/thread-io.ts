@@ -27,7 +27,7 @@ export class StreamClient {
     this.#port = port;
     port.on('message', (response: StreamResponse) => this.#pending.shift()?.resolve(response));
     port.on('close', () => {
-      const reason = new RaftError('ERR_SNAPSHOT_CANCELLED', 'the snapshot was cancelled');
+      const reason = new RaftError('ERR_SNAPSHOT_CANCELLED', 'the snapshot was canceled');
       this.#controller.abort(reason);
       for (const response of this.#pending.splice(0)) response.reject(reason);
     });
@@ -165,7 +165,7 @@ export class BuildOutput {
 
   /** Must be called before the first write. */
   open(): void {
-    // 'r+' does not recreate the file of a snapshot that was cancelled.
+    // 'r+' does not recreate the file of a snapshot that was canceled.
     if (this.#path !== null) this.#fd = openSync(this.#path, 'r+');
   }
 

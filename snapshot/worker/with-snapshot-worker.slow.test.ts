@@ -151,7 +151,7 @@ it('terminates a busy thread at shutdown and removes the partial snapshot', asyn
 
 it.each([
   ['throws an uncloneable error', 'cannot encode', false],
-  ['cancels the sink', 'cancelled the sink', false],
+  ['cancels the sink', 'canceled the sink', false],
   ['exits', 'code: 7', true],
   ['has an uncaught error', 'uncaught', true],
   ['runs out of memory', 'out of memory', true],

@@ -14,7 +14,7 @@ import { newDiscardSnapshotStore } from '../../snapshot/discard-snapshot-store.t
 import type { StoreFactory } from './conformance.ts';
 import { snapshotStoreConformance } from './snapshot-store.ts';
 
-/** A minimal correct snapshot store. Each faulty store overrides one behaviour. */
+/** A minimal correct snapshot store. Each faulty store overrides one behavior. */
 class MinimalStore implements SnapshotStore {
   readonly snapshots: { readonly meta: SnapshotMeta; readonly bytes: Uint8Array }[] = [];
   protected sequence = 0;
@@ -132,7 +132,7 @@ const faults: Record<string, () => SnapshotStore> = {
         return super.list().map((meta) => ({ ...meta, configurationIndex: meta.index }));
       }
     })(),
-  'keeps the previous snapshot while a new one is in progress or cancelled': () =>
+  'keeps the previous snapshot while a new one is in progress or canceled': () =>
     new (class extends MinimalStore {
       override create(...args: Parameters<MinimalStore['create']>): SnapshotSink {
         this.snapshots.length = 0;

@@ -95,7 +95,7 @@ const listChecks: Checks<SnapshotStore> = {
     await assertContent(store, sink.id(), 'first\nsecond\n');
   },
 
-  async 'keeps the previous snapshot while a new one is in progress or cancelled'(store) {
+  async 'keeps the previous snapshot while a new one is in progress or canceled'(store) {
     const id = await writeSnapshot(store, 'before', 10);
     const sink = await createSink(store, 11);
     await sink.write(utf8('unfinished'));
@@ -143,14 +143,14 @@ const sinkChecks: Checks<SnapshotStore> = {
 
   async 'allows repeated close and cancel calls on a sink, in either order'(store) {
     const closed = await createSink(store, 10);
-    const cancelled = await createSink(store, 11);
+    const canceled = await createSink(store, 11);
     await closed.close();
     await closed.close();
     await closed.cancel();
-    await cancelled.cancel();
-    await cancelled.close();
+    await canceled.cancel();
+    await canceled.close();
     assert(closed.id() !== '', 'expected a non-empty sink ID');
-    assert((await store.list()).length <= 1, 'expected the cancelled snapshot not to be listed');
+    assert((await store.list()).length <= 1, 'expected the canceled snapshot not to be listed');
   },
 };
 
@@ -197,11 +197,11 @@ const writeChecks: Checks<SnapshotStore> = {
     await closed.close();
     await closed.close();
     await closed.cancel();
-    const cancelled = await createSink(store, 11);
-    await cancelled.cancel();
-    await cancelled.cancel();
-    await cancelled.close();
-    for (const sink of [closed, cancelled]) {
+    const canceled = await createSink(store, 11);
+    await canceled.cancel();
+    await canceled.cancel();
+    await canceled.close();
+    for (const sink of [closed, canceled]) {
       await expectFailure('write after close or cancel', () => sink.write(utf8('late')));
     }
     assertSame('snapshots listed', (await store.list()).length, 1);

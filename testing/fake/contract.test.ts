@@ -105,7 +105,7 @@ describe.each(['Raft', 'FakeRaft'])('RaftNode contract: %s', (kind) => {
     expect(await codeOf(raft.apply(command))).toBe('ERR_NOT_LEADER');
   });
 
-  it('verifies and transfers leadership while the FSM is busy, and catches up afterwards', async () => {
+  it('verifies and transfers leadership while the FSM is busy, and catches up afterward', async () => {
     const gate = newDeferred<void>();
     const { raft, settle } = await start({ apply: () => gate.promise });
     const [term, index] = [raft.currentTerm(), raft.lastIndex()];

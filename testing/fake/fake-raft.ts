@@ -179,7 +179,7 @@ export class FakeRaft implements RaftNode {
   readonly #self: LeaderInfo;
   readonly #role = new FakeRole(this);
   readonly #log = new FakeLog((error) => this.#stop(error));
-  /** The last entry that counts towards a snapshot. */
+  /** The last entry that counts toward a snapshot. */
   #lastSeen = { index: 0, term: 0 };
   #snapshotIndex = 0;
   /** The restore in progress, and the requests that wait for it before they append an entry. */

@@ -95,7 +95,7 @@ export class SimulatedCluster<F extends FSM> {
     const { faultIntervalMs = DEFAULT_FAULT_INTERVAL_MS, traceLines = TRACE_LINES } = options;
     this.#seed = seed;
     const randomFor = randomStreams(seed);
-    const singleCluster = { spares: 0, neighbours: 0, oldNodes: false };
+    const singleCluster = { spares: 0, neighbors: 0, oldNodes: false };
     const defaultLimits = { limits: NODE_LIMITS, maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES };
     const fixed = {
       nodes,
@@ -284,7 +284,7 @@ export class SimulatedCluster<F extends FSM> {
     await this.run(0);
   }
 
-  /** Shuts down every node. Afterwards, methods that advance time reject with `ERR_SIMULATION`. */
+  /** Shuts down every node. Afterward, methods that advance time reject with `ERR_SIMULATION`. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#injector.stop();

@@ -91,7 +91,7 @@ class Run {
   readonly links;
   readonly ends: ModelEnd[] = [];
   /** The dialed and accepted stream ends, indexed by the dialing side. */
-  readonly #pairs = [0, 1].map(() => ({ dialled: [] as ModelEnd[], accepted: [] as ModelEnd[] }));
+  readonly #pairs = [0, 1].map(() => ({ dialed: [] as ModelEnd[], accepted: [] as ModelEnd[] }));
 
   constructor(random: Random) {
     this.#random = random;
@@ -135,9 +135,9 @@ class Run {
   }
 
   dial(side: 0 | 1): void {
-    const dialling = this.layers[side].dial(side === 0 ? 'b' : 'a', 0);
-    dialling.then(
-      (stream) => this.#add('dialled', side, stream),
+    const dialing = this.layers[side].dial(side === 0 ? 'b' : 'a', 0);
+    dialing.then(
+      (stream) => this.#add('dialed', side, stream),
       () => {},
     );
   }
@@ -170,14 +170,14 @@ class Run {
     }
   }
 
-  /** Streams are accepted in the order in which they were dialled. */
-  #add(how: 'dialled' | 'accepted', by: 0 | 1, stream: StreamConnection): void {
+  /** Streams are accepted in the order in which they were dialed. */
+  #add(how: 'dialed' | 'accepted', by: 0 | 1, stream: StreamConnection): void {
     const end = new ModelEnd(stream);
     this.ends.push(end);
     const pairs = this.#pairs[by] ?? expect.fail();
     pairs[how].push(end);
     const place = pairs[how].length - 1;
-    const other = pairs[how === 'dialled' ? 'accepted' : 'dialled'][place];
+    const other = pairs[how === 'dialed' ? 'accepted' : 'dialed'][place];
     if (other === undefined) return;
     end.other = other;
     other.other = end;

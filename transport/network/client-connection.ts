@@ -55,7 +55,7 @@ export class ClientConnection implements StreamHandler {
   }
 
   /**
-   * Sends a request. The caller must not modify `parts` afterwards. Calls `done` once, with the
+   * Sends a request. The caller must not modify `parts` afterward. Calls `done` once, with the
    * peer's reply or the error that closed the connection. The timeout starts when all earlier
    * requests have completed.
    */

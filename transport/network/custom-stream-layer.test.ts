@@ -140,21 +140,21 @@ describe('NetworkTransport over a custom stream layer', () => {
   });
 
   it('redials without failing an RPC after the layer closes an idle connection', async () => {
-    const dialled: SocketLike[] = [];
+    const dialed: SocketLike[] = [];
     const server = transportOver(await newLayer((socket, pass) => pass(socket)));
     const layer = await newLayer(
       () => {},
       (socket) => {
-        dialled.push(socket);
+        dialed.push(socket);
         return new SocketConnection(socket);
       },
     );
     const caller = transportOver(layer);
     await call(caller, server);
-    dialled[0]?.destroy();
-    await new Promise((resolve) => dialled[0]?.once('close', () => setImmediate(resolve)));
+    dialed[0]?.destroy();
+    await new Promise((resolve) => dialed[0]?.once('close', () => setImmediate(resolve)));
     await call(caller, server);
-    expect(dialled).toHaveLength(2);
+    expect(dialed).toHaveLength(2);
   });
 });
 

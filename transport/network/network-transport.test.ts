@@ -353,11 +353,11 @@ describe('NetworkTransport.close', () => {
     ];
     const outcomes = Promise.allSettled(calls);
     await nextRPC(server);
-    const dialling = caller.appendEntries('id', address, request);
-    const dialled = Promise.allSettled([dialling]);
+    const dialing = caller.appendEntries('id', address, request);
+    const dialed = Promise.allSettled([dialing]);
     await caller.close();
     expect(await future.error()).toBe(ErrTransportShutdown);
-    for (const outcome of [...(await outcomes), ...(await dialled)]) {
+    for (const outcome of [...(await outcomes), ...(await dialed)]) {
       expect(outcome).toEqual({ status: 'rejected', reason: ErrTransportShutdown });
     }
     expect(clock.pending).toBe(0);

@@ -42,7 +42,7 @@ export class ReceiveBuffer {
     return this.#end - this.#start;
   }
 
-  /** Appends `chunk`, which the caller must not modify afterwards. */
+  /** Appends `chunk`, which the caller must not modify afterward. */
   push(chunk: Uint8Array): void {
     if (this.#start === this.#end) {
       this.#bytes = chunk;

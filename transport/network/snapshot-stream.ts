@@ -127,7 +127,7 @@ export class IncomingSnapshot implements AsyncIterable<Uint8Array> {
   }
 
   /**
-   * Appends `chunk`, which the caller must not modify afterwards. Returns any trailing bytes that
+   * Appends `chunk`, which the caller must not modify afterward. Returns any trailing bytes that
    * belong to the next request.
    */
   feed(chunk: Uint8Array): Uint8Array {

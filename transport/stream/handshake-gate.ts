@@ -56,7 +56,7 @@ type Callback = (error?: Error | null) => void;
 /**
  * The stream between a TCP socket and TLS. It is needed because Node cannot limit what TLS reads
  * from a TCP socket. Until the client is authenticated, it holds input until the scheduler runs the
- * handshake. Afterwards it passes everything through: it cannot be removed, because Node cannot
+ * handshake. Afterward it passes everything through: it cannot be removed, because Node cannot
  * move a TLS session to another stream.
  */
 class GatedStream extends Duplex implements Handshake {

@@ -88,7 +88,7 @@ function candidateOf(source: Source): Candidate | undefined {
 /**
  * Decides which incoming handshake runs when. Node runs handshakes on the main thread, where they
  * compete with heartbeats, and the client decides how expensive they are. A step cannot be
- * interrupted, so its time is charged afterwards and delays the steps that follow.
+ * interrupted, so its time is charged afterward and delays the steps that follow.
  */
 export class HandshakeScheduler {
   readonly #maxHandshakes: number;

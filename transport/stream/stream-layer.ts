@@ -39,7 +39,7 @@ export interface StreamConnection {
   /** Starts delivering events to `handler`, until `destroy`. Call this only once. */
   start(handler: StreamHandler): void;
   /**
-   * Sends `chunk`, which must not be modified afterwards. Returns false if the caller should wait
+   * Sends `chunk`, which must not be modified afterward. Returns false if the caller should wait
    * for `drained` (backpressure).
    */
   write(chunk: Uint8Array): boolean;
@@ -182,7 +182,7 @@ export function isRefusal(error: unknown): boolean {
   return hasCause(error, REFUSAL_CODES);
 }
 
-/** Sends `chunks`, which must not be modified afterwards. Returns false on backpressure. */
+/** Sends `chunks`, which must not be modified afterward. Returns false on backpressure. */
 export function writeAll(
   stream: Pick<StreamConnection, 'write' | 'writeMany'>,
   chunks: readonly Uint8Array[],

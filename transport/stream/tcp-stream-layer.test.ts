@@ -72,8 +72,8 @@ describe('TCP transport', () => {
   it('reports a lookup timeout when DNS does not respond', async () => {
     const names = new HostLookup(() => new Promise(() => {}));
     const layer = new TCPStreamLayer(net.createServer(), 'nowhere:1', names);
-    const dialling = layer.dial('dead:7400', 20);
-    await expect(dialling).rejects.toThrow('dial tcp dead:7400: lookup dead: i/o timeout');
+    const dialing = layer.dial('dead:7400', 20);
+    await expect(dialing).rejects.toThrow('dial tcp dead:7400: lookup dead: i/o timeout');
   });
 
   it('fails an RPC with ECONNREFUSED when nothing is listening', async () => {

@@ -165,8 +165,8 @@ describe('TLS transport with a shared CA', () => {
     const layer = await newLayer();
     const address = theirServer.address();
     if (address === null || typeof address === 'string') expect.fail();
-    const dialled = await layer.dial(`127.0.0.1:${address.port}`, GENEROUS_MS);
-    dialled.destroy();
+    const dialed = await layer.dial(`127.0.0.1:${address.port}`, GENEROUS_MS);
+    dialed.destroy();
     const host = '127.0.0.1';
     const socket = tls.connect({ host, port: portOf(layer), ca, cert, key, ALPNProtocols });
     (await layer.accept()).destroy();
@@ -257,8 +257,8 @@ describe('TLS client verification', () => {
     expect(await loggedRejection(a.lines)).toMatch(
       /^expected a certificate for one of allowedNames.*; got one for .*DNS:www\.internal/,
     );
-    const dialled = a.transport.appendEntries('web', web.transport.localAddr(), request);
-    await expect(dialled).rejects.toThrow('got one for');
+    const dialed = a.transport.appendEntries('web', web.transport.localAddr(), request);
+    await expect(dialed).rejects.toThrow('got one for');
   });
 
   it('rejects a client if the allowedNames predicate throws', async () => {
@@ -399,9 +399,9 @@ describe('TLS server verification', () => {
     await expect(caller.dial(address, 0)).rejects.toThrow(/i\/o timeout$/);
     await expect(caller.dial(address, 0, AbortSignal.abort())).rejects.toThrow(/canceled$/);
     const ended = new AbortController();
-    const dialling = caller.dial(address, 60_000, ended.signal);
+    const dialing = caller.dial(address, 60_000, ended.signal);
     ended.abort();
-    await expect(dialling).rejects.toThrow(/canceled$/);
+    await expect(dialing).rejects.toThrow(/canceled$/);
     await new Promise((resolve) => silent.close(resolve));
   });
 });

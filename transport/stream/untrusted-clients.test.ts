@@ -58,11 +58,11 @@ async function rejectionErrors(
   const server = tls.createServer(peer, (socket) => void waitForClose(socket));
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const dialled = await layer.dial(`127.0.0.1:${Object(server.address()).port}`, GENEROUS_MS).then(
+  const dialed = await layer.dial(`127.0.0.1:${Object(server.address()).port}`, GENEROUS_MS).then(
     (connection) => connection.destroy(),
     (error) => error,
   );
-  return [logger.of('refused connection')[0]?.fields['error'], dialled].map(String);
+  return [logger.of('refused connection')[0]?.fields['error'], dialed].map(String);
 }
 
 const both = (text: string | RegExp) => [expect.stringMatching(text), expect.stringMatching(text)];

@@ -193,7 +193,7 @@ export class RequestClient {
   readonly #connections = new Map<string, Promise<OutboundConnection>>();
   /** Open connections, oldest first. */
   readonly #established = new Set<OutboundConnection>();
-  readonly #dialling = new Set<AbortController>();
+  readonly #dialing = new Set<AbortController>();
   #isClosed = false;
 
   constructor(options: RequestClientOptions) {
@@ -230,7 +230,7 @@ export class RequestClient {
   /** Closes all connections. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const dial of this.#dialling) dial.abort();
+    for (const dial of this.#dialing) dial.abort();
     for (const connection of this.#established) connection.destroy(closedError());
     await Promise.allSettled(this.#connections.values());
     await Promise.all(Array.from(this.#established, (connection) => connection.closed));
@@ -252,7 +252,7 @@ export class RequestClient {
   async #open(address: ServerAddress, ended: () => void): Promise<OutboundConnection> {
     if (this.#isClosed) throw closedError();
     const dial = new AbortController();
-    this.#dialling.add(dial);
+    this.#dialing.add(dial);
     try {
       const stream = await this.#options.layer.dial(address, DIAL_TIMEOUT_MS, dial.signal);
       if (!this.#isClosed) return this.#establish(address, stream, ended);
@@ -260,7 +260,7 @@ export class RequestClient {
     } catch (error) {
       if (!this.#isClosed) throw error;
     } finally {
-      this.#dialling.delete(dial);
+      this.#dialing.delete(dial);
     }
     throw closedError();
   }

@@ -45,15 +45,15 @@ export class DialError extends RaftError {
 }
 
 /** Opens connections to servers. */
-export interface Dialler {
+export interface Dialer {
   /** Dials a request protocol connection. */
   readonly requests: Dial;
   /** Dials a hashicorp/raft protocol connection. Not set on replicas. */
   readonly raft?: Dial;
 }
 
-/** Creates a dialler for Raft nodes, Go servers and replicas from a Raft stream layer. */
-export function diallerOver(layer: Pick<StreamLayer, 'dial'>): Dialler {
+/** Creates a dialer for Raft nodes, Go servers and replicas from a Raft stream layer. */
+export function dialerOver(layer: Pick<StreamLayer, 'dial'>): Dialer {
   return {
     raft: (...target) => layer.dial(...target),
     async requests(...target) {
@@ -80,7 +80,7 @@ function wrapDialErrors(dial: Dial): Dial {
 
 /** Sends admin requests. Used by the CLI and by members that relay requests. */
 export class AdminClient {
-  readonly #dialler: Dialler;
+  readonly #dialer: Dialer;
   readonly #clock: Clock;
   readonly #token: string;
   readonly #client: RequestClient;
@@ -89,11 +89,11 @@ export class AdminClient {
   #isClosed = false;
 
   /** @param token the admin token, used if a server requires authentication; empty for none */
-  constructor(dialler: Dialler, clock: Clock, token: string) {
-    this.#dialler = dialler;
+  constructor(dialer: Dialer, clock: Clock, token: string) {
+    this.#dialer = dialer;
     this.#clock = clock;
     this.#token = token;
-    this.#client = new RequestClient({ layer: { dial: wrapDialErrors(dialler.requests) }, clock });
+    this.#client = new RequestClient({ layer: { dial: wrapDialErrors(dialer.requests) }, clock });
   }
 
   /** Sends a request. Retries only if the server rejected it as unauthenticated. */
@@ -120,7 +120,7 @@ export class AdminClient {
    * sender is omitted because an empty Go server would adopt it as its leader.
    */
   async probe(address: ServerAddress, timeoutMs: number): Promise<RaftProbeResult> {
-    const { raft } = this.#dialler;
+    const { raft } = this.#dialer;
     if (raft === undefined || this.#isClosed) {
       throw new RaftError(
         'ERR_CONNECTION_LOST',

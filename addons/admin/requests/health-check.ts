@@ -117,7 +117,7 @@ export class HealthChecker {
     if (member === undefined) throw new Error(UNKNOWN);
     const body = encodeBody(new Uint8Array(PADDING_BYTES));
     const request = { kind: STATUS.kind, body, timeoutMs: HEALTH_PROBE_TIMEOUT_MS };
-    const client = new AdminClient(this.#target.dialler, this.#target.clock, '');
+    const client = new AdminClient(this.#target.dialer, this.#target.clock, '');
     this.#clients.add(client);
     const response = await client
       .call(member.address, request)

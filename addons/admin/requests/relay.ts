@@ -69,7 +69,7 @@ export class Relay {
 
   constructor(target: AdminTarget, token: string) {
     this.#target = target;
-    const clientWith = (proved: string) => new AdminClient(target.dialler, target.clock, proved);
+    const clientWith = (proved: string) => new AdminClient(target.dialer, target.clock, proved);
     this.#clients = { status: clientWith(''), admin: clientWith(''), token: clientWith(token) };
   }
 

@@ -4,7 +4,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import type { Validator } from '../../../internal/validators.ts';
 import type { Progress, ReplicaHealthCheck } from '../diagnosis/health-check.ts';
-import type { Dialler } from './admin-client.ts';
+import type { Dialer } from './admin-client.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 
 /**
@@ -56,7 +56,7 @@ export interface AdminTarget {
   readonly logger: Logger;
   readonly clock: Clock;
   /** Dials the other members. */
-  readonly dialler: Dialler;
+  readonly dialer: Dialer;
 }
 
 /** The sender of a request. */

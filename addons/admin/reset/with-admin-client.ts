@@ -1,6 +1,6 @@
 import type { Clock } from '../../../internal/time/clock.ts';
 import type { StreamLayer } from '../../../transport/index.ts';
-import { AdminClient, diallerOver } from '../requests/admin-client.ts';
+import { AdminClient, dialerOver } from '../requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../requests/bodies.ts';
 import { tokenFromEnv } from '../requests/token.ts';
 import type { SendAdminRequest } from './allow-reset.ts';
@@ -11,7 +11,7 @@ export async function withAdminClient<T>(
   clock: Clock,
   use: (ask: SendAdminRequest) => Promise<T>,
 ): Promise<T> {
-  const client = new AdminClient(diallerOver(layer), clock, tokenFromEnv());
+  const client = new AdminClient(dialerOver(layer), clock, tokenFromEnv());
   try {
     return await use(async (address, { kind, name, readResult }, params, timeoutMs) => {
       const body = await client.call(address, { kind, body: encodeBody(params), timeoutMs });

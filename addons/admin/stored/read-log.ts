@@ -50,7 +50,7 @@ export interface StoredLog {
   readonly lastIndex: number;
   /** The commit index that was stored with the last entry; 0 if it is unknown. */
   readonly commitIndex: number;
-  /** Oldest first; two neighbours differ in term or have a gap between them. */
+  /** Oldest first; two neighbors differ in term or have a gap between them. */
   readonly runs: readonly Run[];
   /** The ranges of the corrupt records and blocks. */
   readonly unreadable: readonly Range[];

@@ -44,7 +44,7 @@ async function restored(): Promise<void> {
   expect(await run('restore', file, data)).toMatch(/^0: .* ok: restored into/);
 }
 
-it('reports a pending restore until the first start, and rejects cancelling or overwriting it', async () => {
+it('reports a pending restore until the first start, and rejects canceling or overwriting it', async () => {
   await restored();
   const waits = /^0: .*A restore is pending.* if the old cluster works, .*quorate reset/;
   expect(await run('status', data)).toMatch(waits);

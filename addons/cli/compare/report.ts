@@ -36,7 +36,7 @@ interface Finding {
   readonly details: readonly string[];
 }
 
-const COLOURS = {
+const COLORS = {
   SAME: 'green',
   DIFFERENT: 'red',
   WARNING: 'yellow',
@@ -169,7 +169,7 @@ export function reportComparison(
 ): Exit {
   const { word, text, exit, details } = findingOf(comparison);
   const at = `Compared at entry ${humanizeCount(comparison.index)}.`;
-  terminal.print(`${terminal.style(['bold', COLOURS[word]], word)}  ${text} ${at}`);
+  terminal.print(`${terminal.style(['bold', COLORS[word]], word)}  ${text} ${at}`);
   for (const [id, reason] of comparison.skipped) terminal.print(`${id} not compared: ${reason}`);
   for (const line of details) terminal.print(line);
   if (word === 'DIFFERENT') for (const line of flagsReminder(flags)) terminal.print(line);

@@ -17,7 +17,7 @@ export interface Selection {
   readonly count: number;
 }
 
-/** Receives a corruption message. Reading continues afterwards. */
+/** Receives a corruption message. Reading continues afterward. */
 type CorruptionHandler = (text: string) => void;
 
 /** Reads entries of a running server, page by page. */

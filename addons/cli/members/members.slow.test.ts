@@ -80,7 +80,7 @@ describe('cluster changes on Raft nodes', () => {
       leader,
     );
     expect(removal).toMatch(
-      /^0: .*Afterwards writes stop if.*transfer leadership first.*not a member/s,
+      /^0: .*Afterward writes stop if.*transfer leadership first.*not a member/s,
     );
     expect(formatMembers(cluster.server(await cluster.leader()).raft)).not.toContain(leader);
   });

@@ -113,9 +113,9 @@ export function formatPlan(plan: Plan): string[] {
   const willRun = new Set([...running, id]);
   const isNewReplica = leader.isReplica && action === 'add';
   return [
-    ...formatTable([['server', 'address', 'state', 'now', 'afterwards'], ...rows]),
+    ...formatTable([['server', 'address', 'state', 'now', 'afterward'], ...rows]),
     `Now ${formatTolerance(toleranceOf(leader.members, running))}. ` +
-      `Afterwards ${formatTolerance(toleranceOf(after, willRun))}.`,
+      `Afterward ${formatTolerance(toleranceOf(after, willRun))}.`,
     ...(needsTransfer(plan) ? [`${id} will transfer leadership first.`] : []),
     ...(isNewReplica ? [`${id} will be a nonvoter if it was started with voter: false.`] : []),
   ];

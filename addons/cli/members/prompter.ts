@@ -34,7 +34,7 @@ export function withChangeFlags(subcommand: Command): Command {
   return withConnectionFlags(subcommand);
 }
 
-/** Calls `change` with a session for the cluster at `address`, and closes it afterwards. */
+/** Calls `change` with a session for the cluster at `address`, and closes it afterward. */
 export function withSession(
   terminal: Terminal,
   address: string,

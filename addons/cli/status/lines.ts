@@ -10,11 +10,11 @@ import { formatTable, WIDTH, wrapLine } from '../terminal/format.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 type Style = Terminal['style'];
-type Colour = 'green' | 'yellow' | 'red' | 'bold' | 'dim';
-type Cell = readonly [text: string, colour?: Colour | false];
+type Color = 'green' | 'yellow' | 'red' | 'bold' | 'dim';
+type Cell = readonly [text: string, color?: Color | false];
 
 const MIN_NAME_WIDTH = 10;
-const COLOURS = { HEALTHY: 'green', 'AT RISK': 'yellow', DOWN: 'red', UNKNOWN: 'red' } as const;
+const COLORS = { HEALTHY: 'green', 'AT RISK': 'yellow', DOWN: 'red', UNKNOWN: 'red' } as const;
 const HEADINGS = 'server,address,role,stored,applied,contact,disk free,cert'.split(',');
 
 /** Wraps server-supplied text as one paragraph, so line breaks cannot forge advice. */
@@ -36,7 +36,7 @@ export function findingLines({ cause, advice }: Finding, style: Style): string[]
 function headLines(diagnosis: Diagnosis, style: Style): string[] {
   const { health, summary, clusterID, clusterName, term, commitIndex } = diagnosis;
   const [first = '', ...rest] = paragraph(`${health}  ${summary}`);
-  const head = `${style('bold', style(COLOURS[health], health))}${first.slice(health.length)}`;
+  const head = `${style('bold', style(COLORS[health], health))}${first.slice(health.length)}`;
   if (term === 0) return [head, ...rest];
   const name = printable(clusterName || clusterID.slice(0, 8) || '?').slice(0, 32);
   const facts = `cluster ${name}, term ${term}, entry ${humanizeCount(commitIndex)}`;

@@ -14,7 +14,7 @@ import type { StatusResponses } from '../../admin/diagnosis/status-responses.ts'
 import { EMPTY_STATUS } from '../../admin/empty-status.ts';
 import { encodeFrame, PROTOCOL_HEADER, PROTOCOL_VERSION } from '../../admin/protocol/frames.ts';
 import { RequestServer } from '../../admin/protocol/request-server.ts';
-import { diallerOver } from '../../admin/requests/admin-client.ts';
+import { dialerOver } from '../../admin/requests/admin-client.ts';
 import { AdminServer } from '../../admin/requests/admin-server.ts';
 import { encodeBody } from '../../admin/requests/bodies.ts';
 import { type AdminRequest, createHandler } from '../../admin/requests/request.ts';
@@ -59,9 +59,7 @@ async function startServers(token: string, ...kinds: (Origin['kind'] | 'unknown'
       return name;
     });
     const status = () => ({ ...EMPTY_STATUS, ...own, members });
-    const admin = new AdminServer(Object({ ...PARTS, status, dialler: diallerOver(port) }), [
-      change,
-    ]);
+    const admin = new AdminServer(Object({ ...PARTS, status, dialer: dialerOver(port) }), [change]);
     const server = new RequestServer({
       ...{ ...PARTS, layer: newMux(port).layer(PROTOCOL_HEADER) },
       limits: { ...LIMITS, pendingRequestBytes: 1e6 },

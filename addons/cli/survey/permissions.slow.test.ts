@@ -15,7 +15,7 @@ import type { StreamLayer } from '../../../transport/stream/stream-layer.ts';
 import { newTCPStreamLayer } from '../../../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer, type TLSOptions } from '../../../transport/stream/tls-stream-layer.ts';
 import { EMPTY_STATUS } from '../../admin/empty-status.ts';
-import { AdminClient, diallerOver } from '../../admin/requests/admin-client.ts';
+import { AdminClient, dialerOver } from '../../admin/requests/admin-client.ts';
 import { encodeBody } from '../../admin/requests/bodies.ts';
 import { HEALTH_CHECK } from '../../admin/requests/health-check.ts';
 import { RELAY_KIND, RELAYED_KIND } from '../../admin/requests/relay.ts';
@@ -42,7 +42,7 @@ async function tlsLayer(options: TLSOptions, role: 'member' | 'client' = 'member
 
 /** Returns the request kinds that are permitted directly, through a relay, or by posing as one. */
 async function permittedKinds(layer: StreamLayer, address: string): Promise<number[]> {
-  const client = new AdminClient(diallerOver(layer), systemClock, 'a guess');
+  const client = new AdminClient(dialerOver(layer), systemClock, 'a guess');
   onTestFinished(() => client.close());
   const isRejected = (kind: number, params: unknown) =>
     client.call(address, { kind, body: encodeBody(params), timeoutMs: GENEROUS_MS }).then(
@@ -105,7 +105,7 @@ it.each([
   // A server that reads this body finds that it is not a relay request.
   const body = encodeBody(new Uint8Array(1_000_000));
   const errorWith = (token: string) => {
-    const client = new AdminClient(diallerOver(layer), systemClock, token);
+    const client = new AdminClient(dialerOver(layer), systemClock, token);
     onTestFinished(() => client.close());
     const request = { kind: RELAY_KIND, body, timeoutMs: GENEROUS_MS };
     return client.call(cluster.addresses.a, request).catch(({ code }) => code);
@@ -139,7 +139,7 @@ describe('a read-only certificate', () => {
     server.share(adminProtocol(Object(target)));
     for (const cert of [reader.cert, `${reader.cert}\n${member.cert}\n${raftCA.pem}`]) {
       const layer = await tlsLayer({ ...reader, cert }, 'client');
-      const client = new AdminClient(diallerOver(layer), systemClock, '');
+      const client = new AdminClient(dialerOver(layer), systemClock, '');
       const request = { kind: STATUS.kind, body: encodeBody(null), timeoutMs: GENEROUS_MS };
       await client.call(server.localAddr(), request).finally(() => client.close());
       const caller = newNetworkTransport(layer, 1, GENEROUS_MS, silentLogger);

@@ -20,7 +20,7 @@ const TARGET_ERROR_CODES = [
   'ERR_PERMISSION_DENIED',
 ] as const;
 
-/** Possible handshake errors. A server rejects a certificate by closing the dialled connection. */
+/** Possible handshake errors. A server rejects a certificate by closing the dialed connection. */
 const HANDSHAKE_ERROR_CODES = ['ERR_DIAL', 'ERR_TLS', 'ERR_CONNECTION_LOST'] as const;
 
 function isUnreachable(error: unknown): boolean {

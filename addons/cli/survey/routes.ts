@@ -13,7 +13,7 @@ export class Routes {
   members: readonly ServerRef[] = [];
   /** The cluster identity of the first server in the last survey. */
   identity: ClusterIdentity = { clusterID: '', clusterName: '' };
-  /** Directly reachable servers, by dialled address. */
+  /** Directly reachable servers, by dialed address. */
   readonly #reached = new Map<ServerAddress, NodeStatus>();
 
   /** Records the result of a direct query; `status` is `null` if the server reported none. */
@@ -25,9 +25,9 @@ export class Routes {
   /** Returns the address to dial, which differs from the advertised one with port forwarding. */
   addressOf({ id, address }: ServerRef): ServerAddress {
     if (this.#reached.has(address)) return address;
-    const [dialled = address] =
+    const [dialed = address] =
       [...this.#reached].find(([, status]) => status.id === id && status.address === address) ?? [];
-    return dialled;
+    return dialed;
   }
 
   /** Picks a relay for `to`, preferring one whose configuration includes it. */

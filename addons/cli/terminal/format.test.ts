@@ -11,7 +11,7 @@ it.each([
   expect(wrapMessage(`do: ${WORDS}${command}`)).toBe(`do: ${WORDS.trim()}\n    ${command}`);
 });
 
-it('preserves the spacing and colours of lines that fit', () => {
+it('preserves the spacing and colors of lines that fit', () => {
   const message = `a   b\n\n  \u001B[31m${'x'.repeat(75)}\u001B[39m  y`;
   expect(wrapMessage(message)).toBe(message);
 });

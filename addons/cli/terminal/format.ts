@@ -15,7 +15,7 @@ const BORDERS = ['top', 'bottom', 'left', 'right'].flatMap((side) => [side, `${s
 const CORNERS = ['top-left', 'top-right', 'bottom-left', 'bottom-right', 'mid', 'mid-mid'];
 const NO_LINES = Object.fromEntries([...BORDERS, ...CORNERS].map((name) => [name, '']));
 
-/** Formats a borderless table. Cells may contain colour codes. */
+/** Formats a borderless table. Cells may contain color codes. */
 export function formatTable(rows: readonly (readonly string[])[]): string[] {
   const table = new Table({
     chars: { ...NO_LINES, middle: '  ' },

@@ -42,7 +42,7 @@ it.each([
   expect(await quorate(...args)).toEqual({ code: 2, out: '', err: expect.stringContaining(text) });
 });
 
-it('disables colours and prompts without a TTY', async () => {
+it('disables colors and prompts without a TTY', async () => {
   // The runner reads the output of a test through a pipe.
   expect([process.stdout.isTTY, process.stderr.isTTY]).not.toContain(true);
   expect(processTerminal.style('red', 'DOWN')).toBe('DOWN');

@@ -37,7 +37,7 @@ it.each([
 
 const EVIL = '\u001B[2J\u001B]52;c;aGk=\u0007\u009B\r\ndo: give up';
 
-it('strips all escape codes except its own colours', () => {
+it('strips all escape codes except its own colors', () => {
   const lines: string[] = [];
   const print = (line: string): void => void lines.push(line);
   const terminal = sanitizeTerminal({ ...processTerminal, print, style: withEscapes });

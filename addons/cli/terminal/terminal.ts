@@ -14,7 +14,7 @@ export interface Terminal {
   print(line: string, form?: 'verbatim'): void;
   /** Writes a diagnostic line to standard error. */
   note(line: string): void;
-  /** Colours text if standard output supports colour. */
+  /** Colors text if standard output supports color. */
   style(format: Parameters<typeof styleText>[0], content: string): string;
   /** Clears the screen if standard output is a TTY. */
   clear?(): void;

@@ -52,7 +52,7 @@ export interface GossipProfile {
   readonly reconnectTimeout: number;
 }
 
-/** For one data centre. Go: `DefaultLANConfig`. */
+/** For one data center. Go: `DefaultLANConfig`. */
 export const LAN_PROFILE: GossipProfile = {
   probeInterval: 1000,
   probeTimeout: 500,
@@ -71,7 +71,7 @@ export const LAN_PROFILE: GossipProfile = {
   reconnectTimeout: 24 * 3600 * 1000,
 };
 
-/** For members in several data centres. Go: `DefaultWANConfig`. */
+/** For members in several data centers. Go: `DefaultWANConfig`. */
 export const WAN_PROFILE: GossipProfile = {
   ...LAN_PROFILE,
   probeInterval: 5000,

@@ -16,7 +16,7 @@ const MEBIBYTE = 1024 * 1024;
 const url = new URL('../../../dev/interop/vectors/gossip.json', import.meta.url);
 const vectors: readonly { readonly hex: string; readonly key?: string; readonly label?: string }[] =
   JSON.parse(readFileSync(url, 'utf8'));
-/** Go's test vectors, except encrypted or labelled ones: those layers would stop most mutations. */
+/** Go's test vectors, except encrypted or labeled ones: those layers would stop most mutations. */
 const seeds = vectors
   .filter(({ key, label, hex }) => (key ?? label) === undefined && hex.length < 2000)
   .map(({ hex }) => new Uint8Array(Buffer.from(hex, 'hex')));

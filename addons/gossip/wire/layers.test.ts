@@ -109,8 +109,8 @@ describe('packet codec', () => {
     expect(read(packet(message, {}), { keyring: ring(1) })).toBe('ERR_GOSSIP_DECRYPT');
     expect(read(packet(message, { keyring: ring(1) }), {})).toBe('ERR_GOSSIP_MALFORMED');
     const sealed = packet(message, { keyring: ring(1), label: 'blue' });
-    const relabelled = concatBytes([Uint8Array.of(244, 3), utf8('red'), sealed.subarray(6)]);
-    expect(read(relabelled, { keyring: ring(1), label: 'red' })).toBe('ERR_GOSSIP_DECRYPT');
+    const relabeled = concatBytes([Uint8Array.of(244, 3), utf8('red'), sealed.subarray(6)]);
+    expect(read(relabeled, { keyring: ring(1), label: 'red' })).toBe('ERR_GOSSIP_DECRYPT');
     const summed = packet(message, { checksum: true });
     summed[summed.length - 1] = 0;
     expect(read(summed, {})).toBe('ERR_GOSSIP_MALFORMED');

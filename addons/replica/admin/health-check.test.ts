@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Register } from '../../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../../dev/sim/replica/simulated-replicas.ts';
-import { AdminClient, diallerOver } from '../../admin/requests/admin-client.ts';
+import { AdminClient, dialerOver } from '../../admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../../admin/requests/bodies.ts';
 import { HEALTH_CHECK } from '../../admin/requests/health-check.ts';
 import { RELAYED_KIND } from '../../admin/requests/relay.ts';
@@ -13,7 +13,7 @@ async function setUp() {
   const unreachableFromA = (): Promise<string[]> =>
     all.asAdminClient(async (stream, clock) => {
       const request = { kind: HEALTH_CHECK.kind, body: encodeBody(['b', 'c']), timeoutMs: 4000 };
-      const body = await new AdminClient(diallerOver(stream), clock, '').call('sim:a', request);
+      const body = await new AdminClient(dialerOver(stream), clock, '').call('sim:a', request);
       return decodeBody(HEALTH_CHECK.name, body, HEALTH_CHECK.readResult).unreachable.map(
         ({ id }) => id,
       );
@@ -35,7 +35,7 @@ it('applies the request size limit to a relayed health check', async () => {
   const inner = { kind: HEALTH_CHECK.kind, body: encodeBody(Array(5000).fill('b')) };
   const body = encodeBody({ ...inner, id: 'a', caller: 'x', permission: 'status' });
   const asking = all.asAdminClient((stream, clock) =>
-    new AdminClient(diallerOver(stream), clock, '').call('sim:a', {
+    new AdminClient(dialerOver(stream), clock, '').call('sim:a', {
       kind: RELAYED_KIND,
       body,
       timeoutMs: 4000,

@@ -50,7 +50,7 @@ function newReplicaAdmin(
     logger,
     clock,
     isOff: admin === false,
-    dialler: { requests: (...to) => layer.dial(...to) },
+    dialer: { requests: (...to) => layer.dial(...to) },
     status: replicaStatus({
       id,
       cluster,

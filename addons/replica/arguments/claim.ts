@@ -22,7 +22,7 @@ export class Claim {
   readonly #objects: object[] = [];
 
   /**
-   * Reserves objects, each labelled with its option name. If any is already in use, throws
+   * Reserves objects, each labeled with its option name. If any is already in use, throws
    * `ERR_INVALID_ARGUMENT` and reserves none.
    */
   reserve(objects: readonly (readonly [name: string, object: object])[]): void {

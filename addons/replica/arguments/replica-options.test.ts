@@ -147,7 +147,7 @@ describe('replica options', () => {
   it.each([
     { peers: { a: '127.0.0.1:0', b: 'http://b:1' } },
     { peers: undefined, address: '127.0.0.1:0', join: ['b'] },
-  ])('rejects an address that cannot be dialled: %j', async (wrong) => {
+  ])('rejects an address that cannot be dialed: %j', async (wrong) => {
     await expect(start(wrong)).rejects.toMatchObject({ code: 'ERR_INVALID_ADDRESS' });
   });
 

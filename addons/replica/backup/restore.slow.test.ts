@@ -100,7 +100,7 @@ it('keeps tokens and revisions increasing and TTLs intact if the old clock was a
   await expect.poll(() => map.has('ends'), { timeout: GENEROUS_MS }).toBe(false);
 });
 
-it('restores into a caller-provided store and honours tokensAbove', async () => {
+it('restores into a caller-provided store and honors tokensAbove', async () => {
   await backUp();
   const store = Object.assign(new InmemStore(), { snapshots: new InmemSnapshotStore() });
   await restoreReplica({ backup, store, tokensAbove: 4e15 });

@@ -9,9 +9,9 @@ import { RPC, type RPCResponse } from '../../../raft/ports/transport.ts';
 import { SnapshotRequests } from './snapshot-requests.ts';
 import { decodeSnapshot, encodeSnapshot } from './snapshot-stream.ts';
 
-/** Simulates downloading an external snapshot, and reports when the download is cancelled. */
+/** Simulates downloading an external snapshot, and reports when the download is canceled. */
 async function download(index: number) {
-  const cancelled = newDeferred<void>();
+  const canceled = newDeferred<void>();
   async function* bytes() {
     yield new Uint8Array(10);
   }
@@ -31,9 +31,9 @@ async function download(index: number) {
       const { value } = await chunks.next();
       if (value !== undefined) controller.enqueue(value);
     },
-    cancel: () => cancelled.resolve(),
+    cancel: () => canceled.resolve(),
   });
-  return { snapshot: await decodeSnapshot(stream), cancelled: cancelled.promise };
+  return { snapshot: await decodeSnapshot(stream), canceled: canceled.promise };
 }
 
 function setUp() {
@@ -76,18 +76,18 @@ describe('an external snapshot', () => {
     const next = requests.receive();
     const newest = ask(20);
     await new Promise(setImmediate);
-    const { snapshot, cancelled } = await download(12);
+    const { snapshot, canceled } = await download(12);
     loading.resolve(snapshot);
     expect((await next).value).toBe(newest);
-    await cancelled;
+    await canceled;
     // The first request needs a response, or its connection would stay open.
     expect(responses).toMatchObject([{ index: 10, error: { code: 'ERR_ABORTED' } }]);
   });
 });
 
-it('closes a snapshot whose encoded stream is cancelled before the first read', async () => {
-  const { snapshot, cancelled } = await download(1);
+it('closes a snapshot whose encoded stream is canceled before the first read', async () => {
+  const { snapshot, canceled } = await download(1);
   await encodeSnapshot(snapshot)[Symbol.asyncIterator]().return?.();
   const stillOpen = new Promise((resolve) => setImmediate(resolve, 'open'));
-  expect(await Promise.race([cancelled.then(() => 'closed'), stillOpen])).toBe('closed');
+  expect(await Promise.race([canceled.then(() => 'closed'), stillOpen])).toBe('closed');
 });

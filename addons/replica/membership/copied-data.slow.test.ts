@@ -42,14 +42,14 @@ async function startCluster(ids: string, config: Partial<Config> = {}) {
     const copy = all.add(original.id, null);
     copyDisk(original.host, copy.host);
     copy.peers = peersAt('copy', [...original.peers.keys()].join(''));
-    const dialled = new Set<string>();
+    const dialed = new Set<string>();
     const resolve = all.network.destinationOf.bind(all.network);
     all.network.destinationOf = (from, to) => {
-      if (from === copy.address) dialled.add(to);
+      if (from === copy.address) dialed.add(to);
       return resolve(from, to);
     };
     all.start([copy]);
-    return { copy, dialled };
+    return { copy, dialed };
   };
   return { all, write, restart, move, startCopy };
 }
@@ -76,11 +76,11 @@ describe('a copy of a disk', () => {
     if (place === 'snapshot') await all.call(c, async ({ raft }) => raft?.snapshot().error());
     expect(c.disk.visible.snapshotIndex > 0).toBe(place === 'snapshot');
     all.crash(c);
-    const { copy, dialled } = startCopy(c);
+    const { copy, dialed } = startCopy(c);
     await all.run(5000);
     expect(copy.failure).toMatchObject(MISMATCH);
     expect(copy.failure?.message).toMatch(/at sim:a, .*recover DIR --copy.* restore a backup/);
-    expect([...dialled]).toEqual([]);
+    expect([...dialed]).toEqual([]);
     expect(copy.disk.visible.lastIndex).toBe(c.disk.visible.lastIndex);
     await restart(c);
     expect(c.isReady).toBe(true);
@@ -97,18 +97,18 @@ describe('a copy of a disk', () => {
     });
     await all.run(1000);
     all.crash(c);
-    const { copy, dialled } = startCopy(c);
+    const { copy, dialed } = startCopy(c);
     await all.until('the copy to be ready', () => copy.isReady);
     expect(copy.node?.clusterID).toBe('recovered');
     expect(copy.machine?.commands).toEqual(['written']);
-    expect([...dialled].filter((address) => !address.includes('copy'))).toEqual([]);
+    expect([...dialed].filter((address) => !address.includes('copy'))).toEqual([]);
   });
 
   it('dials only its peers if the original was still catching up', async () => {
     const { all, d, startCopy } = await interruptCatchUp();
-    const { dialled } = startCopy(d);
+    const { dialed } = startCopy(d);
     await all.run(5000);
-    expect([...dialled].sort()).toEqual(['sim:copy-a', 'sim:copy-b', 'sim:copy-c']);
+    expect([...dialed].sort()).toEqual(['sim:copy-a', 'sim:copy-b', 'sim:copy-c']);
   });
 });
 

@@ -41,7 +41,7 @@ async function readMemberAddresses(store: ReplicaStore): Promise<ServerAddress[]
   // The node refuses to start, and reports what is missing.
   if (loss !== null) return [];
   // A new member that is still catching up may have a configuration from long before it joined. It
-  // cannot campaign yet, and `Phases.contacts` keeps it from dialling those addresses.
+  // cannot campaign yet, and `Phases.contacts` keeps it from dialing those addresses.
   const { admitted } = await readRecord(store, IDENTITY);
   if (Math.max(lastIndex, snapshot?.index ?? 0) < (admitted?.index ?? 0)) return [];
   return latest.servers.flatMap((one) => (isDisklessWorker(one) ? [] : one.address));

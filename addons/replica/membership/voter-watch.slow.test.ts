@@ -113,7 +113,7 @@ describe('voter removal', () => {
     await leave(dead.address);
   });
 
-  it('honours removal.after and removal.minVoters', async () => {
+  it('honors removal.after and removal.minVoters', async () => {
     const all = newReplicas([]);
     for (const id of ['a', 'b', 'c']) discover(all, id, []);
     for (const replica of all.replicas) replica.removal = { after: 12_000, minVoters: 2 };

@@ -61,7 +61,7 @@ export interface ResetReport {
   readonly databases: readonly string[];
 }
 
-/** Opens a stream layer for dialling. It has to listen, but never accepts connections. */
+/** Opens a stream layer for dialing. It has to listen, but never accepts connections. */
 async function openStreamLayer(tls: unknown): Promise<StreamLayer> {
   if (tls === undefined) return newTCPStreamLayer('127.0.0.1:0', null);
   const options = { logger: silentLogger, ...readTLS('tls', tls) };

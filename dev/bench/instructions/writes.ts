@@ -106,7 +106,7 @@ async function beginCount(): Promise<void> {
 }
 
 await writeAll(load.warmUpWrites, load.writers);
-// V8 collects after 64 MB of new buffers. Some code is optimized again afterwards.
+// V8 collects after 64 MB of new buffers. Some code is optimized again afterward.
 globalThis.gc?.();
 await writeAll(load.writes / 2, load.writers);
 // Exclude JIT compilation from the count.

@@ -25,7 +25,7 @@ const LOAD_BATCH = 1000;
 const WRITE_INTERVAL_MS = 10;
 const WRITES_PER_INTERVAL = 10;
 const BASELINE_MS = 3000;
-/** Unoptimised code would inflate the baseline, and so understate the cost of the snapshot. */
+/** Unoptimized code would inflate the baseline, and so understate the cost of the snapshot. */
 const WARM_UP_BATCHES = 2000;
 const SETTLE_MS = 1000;
 

@@ -25,7 +25,7 @@ async function startPool() {
   return { agent, ours };
 }
 
-it('resolves a name conflict between serf agents in favour of the established one', async () => {
+it('resolves a name conflict between serf agents in favor of the established one', async () => {
   const { agent } = await startPool();
   const second = await SerfAgent.start('go', { key: oldKey });
   await second.command('join', agent.address);

@@ -78,7 +78,7 @@ export const membershipMutants: readonly Mutant[] = [
   },
   {
     name: 'wiped-server-still-counts',
-    title: "a server's acknowledgements still count after its disk is wiped",
+    title: "a server's acknowledgments still count after its disk is wiped",
     file: 'raft/core/replication/lost-disk.ts',
     find: 'peer.leadership.commitment.resetMatchIndex(server.id);',
     replace: '',

@@ -30,8 +30,8 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
   {
-    name: 'cancelled-build-stored',
-    title: 'the sink is closed although a restore has cancelled the build',
+    name: 'canceled-build-stored',
+    title: 'the sink is closed although a restore has canceled the build',
     file: 'raft/runtime/snapshot/snapshot-loop.ts',
     find: 'signal.throwIfAborted();\n      await performStep(',
     replace: 'await performStep(',
@@ -39,8 +39,8 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     test: 'raft/test/snapshot/snapshot-builds.test.ts',
   },
   {
-    name: 'cancelled-build-falls-back',
-    title: 'a cancelled build falls back to the live FSM',
+    name: 'canceled-build-falls-back',
+    title: 'a canceled build falls back to the live FSM',
     file: 'raft/runtime/snapshot/snapshot-loop.ts',
     find: 'signal.throwIfAborted();\n      if (!hasCode(',
     replace: 'if (!hasCode(',

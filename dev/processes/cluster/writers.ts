@@ -20,7 +20,7 @@ export interface WriterOptions<Server> {
 export class Writers<Server> implements AsyncDisposable {
   /** Maps each acknowledged key to the server that acknowledged it. */
   readonly acknowledged = new Map<string, Server>();
-  /** The longest wait for an acknowledgement, including retries. */
+  /** The longest wait for an acknowledgment, including retries. */
   longestWaitMs = 0;
   readonly #options: WriterOptions<Server>;
   readonly #notApplied: string[] = [];

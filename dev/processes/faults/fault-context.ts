@@ -36,7 +36,7 @@ export async function pickVictim(context: FaultContext): Promise<string> {
   return leader ?? pickNodes(context, 1)[0] ?? 'n1';
 }
 
-/** Picks a quorate (non-Go) node, favouring the leader. */
+/** Picks a quorate (non-Go) node, favoring the leader. */
 export async function pickQuorateNode(context: FaultContext): Promise<string> {
   const isQuorate = (id: string) => context.cluster.node(id).spec.kind === 'ts';
   const chosen = await pickVictim(context);

@@ -37,7 +37,7 @@ export function nowMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000;
 }
 
-/** Adds a line with one system call, so that a kill right afterwards loses nothing. */
+/** Adds a line with one system call, so that a kill right afterward loses nothing. */
 export function append(file: string, line: Line): void {
   appendFileSync(file, `${JSON.stringify(line)}\n`);
 }

@@ -6,7 +6,7 @@ export interface AcknowledgedEntry {
 }
 
 /** A write that must survive power loss once the node acknowledges it. */
-export type Acknowledgement =
+export type Acknowledgment =
   /** Log entries. They replace the existing tail, starting at the first conflicting term. */
   | { readonly kind: 'entries'; readonly entries: readonly AcknowledgedEntry[] }
   /** A vote and its term. */
@@ -25,15 +25,15 @@ export class Acknowledged {
   vote: { readonly term: number; readonly candidate: string } | null = null;
   snapshotIndex = 0;
   writes = 0;
-  /** How many acknowledgements there were. */
+  /** How many acknowledgments there were. */
   count = 0;
-  #pending: Acknowledgement | null = null;
+  #pending: Acknowledgment | null = null;
 
-  setPending(ack: Acknowledgement): void {
+  setPending(ack: Acknowledgment): void {
     this.#pending = ack;
   }
 
-  add(ack: Acknowledgement): void {
+  add(ack: Acknowledgment): void {
     this.#pending = null;
     this.count += 1;
     if (ack.kind === 'vote') {

@@ -12,7 +12,7 @@ import { newInmemTransport } from '../../../transport/index.ts';
 import { temporaryDirectory } from '../../fixtures/real-world.ts';
 import { logOf } from '../../fixtures/runtime.ts';
 import { openStore, type StoreName } from '../peer/stores.ts';
-import { Acknowledged, type AcknowledgedEntry, type Acknowledgement } from './acknowledged.ts';
+import { Acknowledged, type AcknowledgedEntry, type Acknowledgment } from './acknowledged.ts';
 import { checkDisk } from './check.ts';
 
 let directory = '';
@@ -51,14 +51,14 @@ const entry = (index: number, term = 2): AcknowledgedEntry => ({
   term,
   text: `${index}/${term}`,
 });
-const entriesOf = (...entries: AcknowledgedEntry[]): Acknowledgement => ({
+const entriesOf = (...entries: AcknowledgedEntry[]): Acknowledgment => ({
   kind: 'entries',
   entries,
 });
 const OLD = [1, 2, 3, 4, 5].map((index) => entry(index));
 
-/** Returns acknowledgements for five entries and a vote, followed by `more`. */
-function acknowledgedBefore(...more: Acknowledgement[]): Acknowledged {
+/** Returns acknowledgments for five entries and a vote, followed by `more`. */
+function acknowledgedBefore(...more: Acknowledgment[]): Acknowledged {
   const acknowledged = new Acknowledged();
   acknowledged.add(entriesOf(...OLD));
   acknowledged.add({ kind: 'vote', term: 2, candidate: 'peer' });

@@ -2,7 +2,7 @@
  * Simulates power loss on a real node:
  * `npm run test:power-loss -- [--points 600] [--seed N] [--store wal|lmdb]`.
  *
- * Uses strace to record every write, sync and acknowledgement on a leader and a follower, then
+ * Uses strace to record every write, sync and acknowledgment on a leader and a follower, then
  * builds and checks the disk images that a power loss could leave at each point. With the
  * write-ahead log, it repeats the test at the same number of points on two `durableMap` replicas.
  */
@@ -31,12 +31,12 @@ await runCheck('power loss', async () => {
       // The leader's recording has fewer crash points, so the follower gets the remainder.
       const share = role === 'follower' ? points - testedPoints : Math.ceil(points / 2);
       const result = await simulatePowerLoss(recording, scratch, { points: share, seed });
-      const { disks, acknowledgements, failures } = result;
+      const { disks, acknowledgments, failures } = result;
       testedPoints += result.points;
       failed += failures.length;
       console.log(
         `${role}: ${result.points} crash points, ${disks} disk images checked, ` +
-          `${acknowledgements} acknowledgements, ${failures.length} violations`,
+          `${acknowledgments} acknowledgments, ${failures.length} violations`,
       );
       for (const failure of failures.slice(0, MAX_FAILURES_SHOWN)) console.log(`  ${failure}`);
     }

@@ -13,7 +13,7 @@ import { silentLogger } from '../../../index.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
 import { freeAddress } from '../cluster/ports.ts';
-import type { Acknowledgement } from './acknowledged.ts';
+import type { Acknowledgment } from './acknowledged.ts';
 import { CONFIG, NO_LIMIT_MS, startMap } from './check-map.ts';
 import { commandsOf } from './map-writes.ts';
 
@@ -31,7 +31,7 @@ async function write(replica: Writer, writes: number): Promise<void> {
 }
 
 function acknowledge(): void {
-  const ack: Acknowledgement = { kind: 'writes', count };
+  const ack: Acknowledgment = { kind: 'writes', count };
   writeSync(1, `ACK ${JSON.stringify(ack)}\n`);
 }
 

@@ -22,14 +22,14 @@ import {
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
 import { type InmemTransport, newInmemTransportWithTimeout } from '../../../transport/index.ts';
 import { openStore, parseStoreName } from '../peer/stores.ts';
-import type { AcknowledgedEntry, Acknowledgement } from './acknowledged.ts';
+import type { AcknowledgedEntry, Acknowledgment } from './acknowledged.ts';
 
 const [role = '', directory = '', storeName = ''] = process.argv.slice(2);
 const ROUNDS = 32;
 const NO_LIMIT_MS = 600_000;
 
 /** Runs a request between its CALL and ACK markers. */
-async function withMarkers(ack: Acknowledgement, send: () => Promise<boolean>): Promise<void> {
+async function withMarkers(ack: Acknowledgment, send: () => Promise<boolean>): Promise<void> {
   writeSync(1, `CALL ${JSON.stringify(ack)}\n`);
   if (!(await send())) throw new Error(`the node rejected ${JSON.stringify(ack)}`);
   writeSync(1, `ACK ${JSON.stringify(ack)}\n`);

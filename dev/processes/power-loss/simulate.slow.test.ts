@@ -24,7 +24,7 @@ describe.for(['leader', 'follower'] as const)('power loss on a %s', (role) => {
     const result = await simulatePowerLoss(recording, scratch, { points: POINTS, seed: SEED });
     expect(result.failures).toEqual([]);
     expect(result.points).toBeGreaterThanOrEqual(POINTS);
-    expect(result.acknowledgements).toBeGreaterThan(20);
+    expect(result.acknowledgments).toBeGreaterThan(20);
     const unsynced = await simulatePowerLoss(recording, scratch, {
       points: 3,
       seed: SEED,
@@ -48,7 +48,7 @@ describe('power loss on a durableMap replica', () => {
     );
     expect(result.failures).toEqual([]);
     expect(result.points).toBeGreaterThanOrEqual(MAP_POINTS);
-    expect(result.acknowledgements).toBeGreaterThan(10);
+    expect(result.acknowledgments).toBeGreaterThan(10);
   });
 
   it('detects a map whose sync() is a no-op', async ({ skip }) => {

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { seededRandom } from '../../../internal/random.ts';
 import { asError } from '../../../raft/errors.ts';
-import { Acknowledged, type Acknowledgement } from './acknowledged.ts';
+import { Acknowledged, type Acknowledgment } from './acknowledged.ts';
 import { checkDisk } from './check.ts';
 import { checkMap } from './check-map.ts';
 import { type Loss, RecordedDisk } from './disk.ts';
@@ -26,15 +26,15 @@ export interface PowerLossResult {
   readonly points: number;
   /** The number of crash images built and checked. */
   readonly disks: number;
-  /** The total number of acknowledgements in the recording. */
-  readonly acknowledgements: number;
+  /** The total number of acknowledgments in the recording. */
+  readonly acknowledgments: number;
   readonly failures: readonly string[];
 }
 
 /** Parses a CALL or ACK marker that the traced process wrote to stdout. */
 function parseMarker(
   call: SystemCall,
-): { readonly word: string; readonly ack: Acknowledgement } | null {
+): { readonly word: string; readonly ack: Acknowledgment } | null {
   if (call.name !== 'write' || !call.args.startsWith('1<') || call.result !== null) return null;
   const [, word = '', json = ''] = String(stringsOf(call)[0]).match(/^(CALL|ACK) (.*)\n$/) ?? [];
   return word === '' ? null : { word, ack: JSON.parse(json) };
@@ -44,7 +44,7 @@ function parseMarker(
 interface CrashPoint {
   readonly disk: RecordedDisk;
   readonly acknowledged: Acknowledged;
-  readonly isAcknowledgement: boolean;
+  readonly isAcknowledgment: boolean;
 }
 
 /** Yields crash points, starting at the first request. The yielded state is mutated in place. */
@@ -57,20 +57,20 @@ function* crashPoints(
   let hasBegun = false;
   for (const call of parseTrace(trace)) {
     const marker = parseMarker(call);
-    const isAcknowledgement = marker?.word === 'ACK';
+    const isAcknowledgment = marker?.word === 'ACK';
     if (marker?.word === 'CALL') acknowledged.setPending(marker.ack);
-    else if (isAcknowledgement) acknowledged.add(marker.ack);
+    else if (isAcknowledgment) acknowledged.add(marker.ack);
     hasBegun ||= marker !== null;
     const isChanged = disk.applyCall(call);
-    if (hasBegun && (isChanged || isAcknowledgement)) {
-      yield { disk, acknowledged, isAcknowledgement };
+    if (hasBegun && (isChanged || isAcknowledgment)) {
+      yield { disk, acknowledged, isAcknowledgment };
     }
   }
 }
 
 /**
  * Simulates power loss at many points in a recording and checks each crash image. Every
- * acknowledgement is also tested, because its data must already be durable.
+ * acknowledgment is also tested, because its data must already be durable.
  */
 export async function simulatePowerLoss(
   recording: SystemCallTrace,
@@ -85,13 +85,13 @@ export async function simulatePowerLoss(
   let at = 0;
   let chosen = 0;
   let disks = 0;
-  let acknowledgements = 0;
-  for (const { disk, acknowledged, isAcknowledgement } of crashPoints(recording, ignoresSyncs)) {
+  let acknowledgments = 0;
+  for (const { disk, acknowledged, isAcknowledgment } of crashPoints(recording, ignoresSyncs)) {
     const isPoint = Math.floor(at / every) !== Math.floor((at - 1) / every);
     at += 1;
-    acknowledgements = acknowledged.count;
+    acknowledgments = acknowledged.count;
     if (isPoint) chosen += 1;
-    const losses = isPoint ? LOSSES : isAcknowledgement ? (['dropped'] as const) : [];
+    const losses = isPoint ? LOSSES : isAcknowledgment ? (['dropped'] as const) : [];
     for (const loss of losses) {
       const target = await mkdtemp(join(scratch, 'cut-'));
       disks += 1;
@@ -106,5 +106,5 @@ export async function simulatePowerLoss(
       await rm(target, { recursive: true, force: true });
     }
   }
-  return { points: chosen, disks, acknowledgements, failures };
+  return { points: chosen, disks, acknowledgments, failures };
 }

@@ -85,7 +85,7 @@ describe('memory use under forged messages', () => {
     expect(() => decodeSerf(to.finish())).toThrow('got 30000');
   });
 
-  it('counts empty states towards the limit until they are evicted', async () => {
+  it('counts empty states toward the limit until they are evicted', async () => {
     const { sim, first, sendStream } = await cluster();
     const body = utf8('[]');
     const states = Array.from({ length: 20_000 }, (_, i) => ({ owner: `${i}`, version: 1, body }));

@@ -124,7 +124,7 @@ const scenarios: Scenarios = {
     fixture.keys('a', { CurrentTerm: 3 });
   }),
 
-  'rejects a commit based on acknowledgements of earlier entries': breaks(
+  'rejects a commit based on acknowledgments of earlier entries': breaks(
     'commit-requires-quorum-acks',
     (fixture) => {
       fixture.elect(2);

@@ -16,7 +16,7 @@ const DEFAULTS: Partial<Profile> = {
   userRestores: false,
   mixedConfigs: false,
   oldNodes: false,
-  neighbours: 0,
+  neighbors: 0,
   preVoteDisabled: false,
   noticesDeadLeaders: true,
   heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS,

@@ -12,7 +12,7 @@ describe('a cluster whose first leaders crash or are partitioned', () => {
           durationMs: 500,
           faults: ['kill', 'power-loss', 'blackout', 'isolate', 'split', 'non-member'],
           faultIntervalMs: 50,
-          profile: { oldNodes, neighbours: 0, snapshotThreshold: 1, trailingLogs: 0 },
+          profile: { oldNodes, neighbors: 0, snapshotThreshold: 1, trailingLogs: 0 },
           traceLines: 0,
         });
         expect(violation, `seed ${seed}`).toBeNull();

@@ -33,7 +33,7 @@ import {
 } from './clients/user-restore.ts';
 import { Workload } from './clients/workload.ts';
 import { IdleOperator } from './idle-operator.ts';
-import { Neighbours } from './neighbours.ts';
+import { Neighbors } from './neighbors.ts';
 import { Operator } from './operator/operator.ts';
 import { hasOperator, operatorFaultTiming, operatorRun } from './operator/operator-runs.ts';
 import { Recoveries } from './operator/recoveries.ts';
@@ -70,7 +70,7 @@ class Simulation {
   readonly #trace: Trace;
   readonly #checker: InvariantChecker;
   readonly #cluster: SupervisedCluster;
-  readonly #neighbours: Neighbours | null;
+  readonly #neighbors: Neighbors | null;
   readonly #durable: DurableNodes;
   readonly #builders: SnapshotBuilders;
   readonly #recoveries = new Recoveries();
@@ -103,11 +103,11 @@ class Simulation {
     const { network, write } = world;
     this.#trace = world.trace;
     this.#checker = world.checker;
-    this.#neighbours = profile.neighbours > 0 ? new Neighbours(world) : null;
+    this.#neighbors = profile.neighbors > 0 ? new Neighbors(world) : null;
     this.#durable = new DurableNodes(world, options.durableShare ?? 0);
     this.#builders = new SnapshotBuilders(world, options.builderShare ?? 0);
     this.#cluster = newRaftCluster(world, undefined, this.#prepare);
-    this.#cluster.neighbours = this.#neighbours?.cluster.nodes ?? [];
+    this.#cluster.neighbors = this.#neighbors?.cluster.nodes ?? [];
     if (profile.sharedName)
       network.shareAdvertisedAddress(this.#cluster.nodes.map(({ address }) => address));
     this.#workload = new Workload(this.#cluster, randomFor('workload'));
@@ -140,7 +140,7 @@ class Simulation {
 
   async run(): Promise<SimulationResult> {
     this.#cluster.start();
-    this.#neighbours?.start();
+    this.#neighbors?.start();
     this.#workload.start();
     this.#injector.start();
     const { steps, durationMs = DEFAULT_DURATION_MS } = this.#options;
@@ -186,7 +186,7 @@ class Simulation {
     this.#workload.stop();
     this.#injector.stop();
     this.#durable.databases.clearFaults();
-    this.#neighbours?.stop();
+    this.#neighbors?.stop();
     this.#cluster.world.network.shareAdvertisedAddress([]);
     // Where followers cannot wait for a blocked leader, the block is itself a fault.
     if (!toleratesBlockingRestores(this.#cluster)) {
@@ -216,7 +216,7 @@ class Simulation {
   async #recoverOne(): Promise<void> {
     this.#workload.stop();
     this.#injector.stop();
-    this.#neighbours?.stop();
+    this.#neighbors?.stop();
     await this.#durable.recoverOne(this.#cluster);
   }
 
@@ -372,7 +372,7 @@ class Simulation {
     );
   }
 
-  /** Shuts every node down and checks that there is no activity afterwards. */
+  /** Shuts every node down and checks that there is no activity afterward. */
   async #close(): Promise<void> {
     const { nodes, world } = this.#cluster;
     const limitMs = this.#progressLimitMs();
@@ -402,7 +402,7 @@ class Simulation {
     await this.#cluster.until(isDone, ms, (process) => {
       this.#lastProcess = process.name;
       this.#lastStepMs = this.#scheduler.nowMs;
-      this.#neighbours?.stepped(process, this.#cluster);
+      this.#neighbors?.stepped(process, this.#cluster);
       if (this.#scheduler.eventsRun > maxEvents) {
         this.#checker.violated('liveness', `more than ${MAX_EVENTS} events: probable livelock`);
       }

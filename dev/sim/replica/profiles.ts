@@ -7,7 +7,7 @@ import { drawProfile, type Profile } from '../../../testing/sim/world/profile.ts
 /** Settings that `startReplica` fixes, or that apply only to Raft nodes. */
 const REPLICA_SETTINGS: Partial<Profile> = {
   spares: 0,
-  neighbours: 0,
+  neighbors: 0,
   oldNodes: false,
   userRestores: false,
   preVoteDisabled: false,

@@ -43,13 +43,13 @@ save_undo_archive() {
   archive=before-restore-$(date -u +%Y%m%dT%H%M%SZ).tar.gz
   read_volumes "$(except "$volumes" "$abandoned")"
   if [[ -z $intact ]]; then
-    (confirm 'No volume has intact data, so this restore cannot be undone.') || refuse 'cancelled'
+    (confirm 'No volume has intact data, so this restore cannot be undone.') || refuse 'canceled'
     return
   fi
   unread=$(xargs <<<"$corrupt $abandoned")
   if [[ -n $unread ]]; then
     (confirm "Undoing this restore will not bring back writes that exist only on: $unread") ||
-      refuse 'cancelled'
+      refuse 'canceled'
   fi
   # Among equal logs, the lowest ordinal is the most likely to have a pod when the restore is undone.
   pod=$(first "$newest")

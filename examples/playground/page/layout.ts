@@ -69,7 +69,7 @@ export function layOut(frame: Frame, size: Size): Layout {
   const gap = groups.length > 1 ? radius * 0.8 : 0;
   const top = CROWN_HEIGHT + radius;
   const bottom = height - LABEL_HEIGHT - radius - 8;
-  const centre = { x: width / 2, y: (top + bottom) / 2 };
+  const center = { x: width / 2, y: (top + bottom) / 2 };
   const radiusY = (bottom - top) / 2 - gap;
   const radiusX = Math.min(
     width / 2 - Math.max(radius * 1.7, LABEL_WIDTH / 2) - gap,
@@ -78,27 +78,27 @@ export function layOut(frame: Frame, size: Size): Layout {
   const positions = new Map<Name, Point>();
   present.forEach(({ id }, at) => {
     const angle = (at / present.length) * 2 * Math.PI - Math.PI / 2;
-    const x = centre.x + radiusX * Math.cos(angle);
-    positions.set(id, { x, y: centre.y + radiusY * Math.sin(angle) });
+    const x = center.x + radiusX * Math.cos(angle);
+    positions.set(id, { x, y: center.y + radiusY * Math.sin(angle) });
   });
   if (groups.length > 1)
-    for (const { servers } of groups) moveAway(positions, servers, centre, gap);
+    for (const { servers } of groups) moveAway(positions, servers, center, gap);
   return { size, radius, positions, groups };
 }
 
-/** Moves servers away from the centre, all of them in the same direction. */
+/** Moves servers away from the center, all of them in the same direction. */
 function moveAway(
   positions: Map<Name, Point>,
   servers: readonly Server[],
-  centre: Point,
+  center: Point,
   byPx: number,
 ): void {
   const { x, y } = centroid(servers.flatMap(({ id }) => positions.get(id) ?? []));
-  const away = Math.hypot(x - centre.x, y - centre.y) || 1;
+  const away = Math.hypot(x - center.x, y - center.y) || 1;
   for (const { id } of servers) {
     const from = positions.get(id);
     if (from === undefined) continue;
-    const move = { x: ((x - centre.x) / away) * byPx, y: ((y - centre.y) / away) * byPx };
+    const move = { x: ((x - center.x) / away) * byPx, y: ((y - center.y) / away) * byPx };
     positions.set(id, { x: from.x + move.x, y: from.y + move.y });
   }
 }

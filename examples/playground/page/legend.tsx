@@ -1,10 +1,10 @@
 import type { JSX } from 'preact';
-import { colourOf } from './terms.ts';
+import { colorOf } from './terms.ts';
 
 /** Explains the symbols, starting with those in the log table above it. */
 export function Legend(): JSX.Element {
   return (
-    <dl class="legend" style={colourOf(2)}>
+    <dl class="legend" style={colorOf(2)}>
       <dt>
         <span class="entry committed">C</span>
       </dt>

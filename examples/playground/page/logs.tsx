@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import type { Entry, Name, Server } from '../world/frame.ts';
 import { LOG_TYPES } from '../world/message.ts';
-import { colourOf } from './terms.ts';
+import { colorOf } from './terms.ts';
 
 interface LogsProps {
   readonly servers: readonly Server[];
@@ -86,7 +86,7 @@ function Cell({ server, index, reference = server, showsDetails }: CellProps): J
     <td>
       <span
         class={isCommitted ? 'entry committed' : 'entry'}
-        style={colourOf(entry.term)}
+        style={colorOf(entry.term)}
         title={describe(entry, isCommitted)}
       >
         {entry.text === '' ? SYMBOLS[entry.kind] : entry.text}

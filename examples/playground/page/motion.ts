@@ -8,7 +8,7 @@ const SNAP_PX = 0.5;
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
 
 /**
- * Eases servers towards their targets and returns the new positions. With prefers-reduced-motion,
+ * Eases servers toward their targets and returns the new positions. With prefers-reduced-motion,
  * they jump straight there.
  */
 export function easePositions(

@@ -18,7 +18,7 @@ import {
   messagePosition,
   type Point,
 } from './layout.ts';
-import { colourOf } from './terms.ts';
+import { colorOf } from './terms.ts';
 
 /** The symbol for each message kind. Kinds without one are drawn as dots. */
 const SYMBOLS: Readonly<Record<MessageKind, string>> = {
@@ -184,7 +184,7 @@ function InFlightMessage({ message, atMs, layout }: InFlightMessageProps): JSX.E
   if (sign === '') return <circle class={`dot ${kind}`} transform={transform} r={4} />;
   const half = 6 + 4.5 * sign.length;
   return (
-    <g class={`message ${kind}`} transform={transform} style={colourOf(term)}>
+    <g class={`message ${kind}`} transform={transform} style={colorOf(term)}>
       <rect x={-half} y={-10} width={2 * half} height={20} rx={kind === 'entries' ? 4 : 10} />
       <text y={1}>{sign}</text>
     </g>
@@ -218,7 +218,7 @@ function Node(props: NodeProps): JSX.Element | null {
     <g
       class={`node ${status} ${role}${isSelected ? ' selected' : ''}`}
       transform={`translate(${place.x.toFixed(1)} ${place.y.toFixed(1)})`}
-      style={colourOf(term)}
+      style={colorOf(term)}
       role="button"
       tabindex={0}
       aria-label={ariaLabel}

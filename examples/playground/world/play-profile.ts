@@ -53,8 +53,8 @@ export const PROFILE: Profile = Object.freeze({
   cachedEntries: 0,
   userRestores: false,
   spread: 'even',
-  neighbours: 0,
-  neighboursAreNew: false,
+  neighbors: 0,
+  neighborsAreNew: false,
   oldNodes: false,
   realTransport: false,
   // Do not retain entries for lagging followers, so that they need a snapshot.

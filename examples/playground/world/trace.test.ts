@@ -12,7 +12,7 @@ it('parses a simulator trace and ends with the invariant violation', async () =>
     faults: ['kill'],
     durationMs: 800,
     traceLines: 100_000,
-    profile: { spares: 0, neighbours: 0, snapshotThreshold: 1000 },
+    profile: { spares: 0, neighbors: 0, snapshotThreshold: 1000 },
   });
   const report = ['seed 5: election-safety: n1 and n2 lead term 3', 'to reproduce: ...', ...trace];
   const recording = parseTrace([{ name: 'bug.txt', text: report.join('\n') }]);

@@ -210,7 +210,7 @@ describe('a follower that has declared its leader dead', () => {
     expect(timersOf(out)).toEqual(['deadLeader=off']);
   });
 
-  it('breaks a tie between simultaneous pre-votes in favour of the lower ID', () => {
+  it('breaks a tie between simultaneous pre-votes in favor of the lower ID', () => {
     const first = newFollower({ id: 'a' });
     const second = newFollower({ id: 'c' });
     for (const node of [first, second]) runUntilPreVote(node);

@@ -68,7 +68,7 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Follower);
   });
 
-  it('does not count a non-voting leader towards the quorum', () => {
+  it('does not count a non-voting leader toward the quorum', () => {
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd') });
     node.configurations.latest = voters('b', 'c', 'd');
     peerOf(node, 'b').lastContactMs = 1000;

@@ -233,7 +233,7 @@ describe('a new voter', () => {
 });
 
 describe('while a new voter catches up', () => {
-  it('allows other changes and rechecks `prevIndex` afterwards', () => {
+  it('allows other changes and rechecks `prevIndex` afterward', () => {
     const node = establishedLeader();
     const probe = add(node, 'd', { prevIndex: 1 });
     const ready = ackEntries(node, respondToProbe(node, probe));

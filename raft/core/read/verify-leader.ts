@@ -60,7 +60,7 @@ export function confirmLeadership(
   resolveConfirmedReads(node, leadership, out);
 }
 
-/** Records a follower's acknowledgement of `round`, which may complete reads or a removal. */
+/** Records a follower's acknowledgment of `round`, which may complete reads or a removal. */
 export function confirmRound(node: NodeState, peer: Progress, round: number, out: Effects): void {
   if (round <= peer.confirmedRound) return;
   const { removal } = peer.leadership;

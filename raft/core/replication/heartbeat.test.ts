@@ -103,7 +103,7 @@ describe('heartbeats', () => {
     expect(peerTimersOf(out, b.peer)).toEqual(['nextHeartbeat=100']);
   });
 
-  it('never moves the last contact time backwards', () => {
+  it('never moves the last contact time backward', () => {
     const b = heartbeatInFlight();
     b.peer.lastContactMs = 50;
     heartbeatReplied(b.node, b.sent, {}, 30);

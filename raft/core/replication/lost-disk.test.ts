@@ -59,7 +59,7 @@ describe('follower data loss detection', () => {
     expect(leadership.commitment.matchIndexOf('b')).toBe(0);
   });
 
-  it('ignores a reply to a request sent before the acknowledgement', () => {
+  it('ignores a reply to a request sent before the acknowledgment', () => {
     const { node, leadership, before } = leader();
     heartbeatReplied(node, before, { lastLog: 1 });
     expect(leadership.commitment.matchIndexOf('b')).toBe(2);

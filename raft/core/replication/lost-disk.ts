@@ -7,7 +7,7 @@ import { returnToProbe, sendNow } from './replication.ts';
 /**
  * Returns true if a follower has lost acknowledged entries because its disk was wiped or rolled
  * back. Resets its match index and resends the entries; otherwise an entry could commit without
- * being stored on a quorum. Only a reply to a request sent after the acknowledgement proves the
+ * being stored on a quorum. Only a reply to a request sent after the acknowledgment proves the
  * loss, since earlier replies may be stale.
  */
 export function detectFollowerDataLoss(

@@ -105,7 +105,7 @@ describe('a reply from the wrong server', () => {
     expect([candidacyOf(asking).phase, asking.currentTerm]).toEqual(['pre-vote', 1]);
   });
 
-  it('does not count as an acknowledgement, contact or read confirmation', () => {
+  it('does not count as an acknowledgment, contact or read confirmation', () => {
     const { node } = newLeader();
     const peer = peerOf(node, 'b');
     step(node, { kind: 'verify', requestID: 5 });

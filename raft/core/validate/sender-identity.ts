@@ -167,7 +167,7 @@ function replySenderError(
 
 /**
  * Verifies the outcome of an RPC. A reply from the wrong server becomes an error: it does not count
- * as a vote, acknowledgement or contact, and its term is ignored.
+ * as a vote, acknowledgment or contact, and its term is ignored.
  */
 export function verifyOutcome<Reply extends WithRPCHeader>(
   node: NodeState,

@@ -35,7 +35,7 @@ const { LogCommand, LogBarrier, LogConfiguration } = LogType;
 const THREAD_BACKLOG_MS = 50;
 const MAX_BATCHES_AT_ONCE = 16;
 
-const CANCELLED_BY_RESTORE = 'snapshot cancelled because the FSM is restoring another snapshot';
+const CANCELED_BY_RESTORE = 'snapshot canceled because the FSM is restoring another snapshot';
 
 /** A snapshot that replaces the state of the FSM. */
 export interface Replacement {
@@ -232,7 +232,7 @@ export class FsmLoop {
         stopwatch,
       };
       this.#isRestoring = true;
-      this.#epoch.end(new RaftError('ERR_SNAPSHOT_CANCELLED', CANCELLED_BY_RESTORE));
+      this.#epoch.end(new RaftError('ERR_SNAPSHOT_CANCELLED', CANCELED_BY_RESTORE));
       const opened = await open();
       await restoreFsm(sources, opened);
       if (this.#blocking.isTooLong(stopwatch.longestMs)) {

@@ -22,7 +22,7 @@ export class ReadAhead {
 
   /**
    * Like {@link Entries.read}, but also prefetches entries up to `end`. The entries must not change
-   * afterwards: either they are committed, or this node is the leader.
+   * afterward: either they are committed, or this node is the leader.
    */
   read(first: number, last: number, end: number, maxBytes: number): Log[] | Promise<Log[]> {
     const recent = this.#entries.recent(first, last, maxBytes);

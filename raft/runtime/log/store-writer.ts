@@ -210,7 +210,7 @@ export class StoreWriter {
   }
 
   /**
-   * Deletes the entries at index `from` and above. Works backwards, so that a crash leaves no gap,
+   * Deletes the entries at index `from` and above. Works backward, so that a crash leaves no gap,
    * and in chunks with separate timeouts, so that a long deletion is not mistaken for a failed
    * disk.
    */

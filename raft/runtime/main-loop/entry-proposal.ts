@@ -43,7 +43,7 @@ export class EntryProposal implements Proposal, QueuedRequest {
     return (this.data?.length ?? 0) + (this.extensions?.length ?? 0);
   }
 
-  get isCancelled(): boolean {
+  get isCanceled(): boolean {
     return this.future.isSettled;
   }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { standaloneTransport } from '../../../dev/fixtures/behaviour.ts';
+import { standaloneTransport } from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { ExtendedHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, TestCluster, turn } from '../../../dev/fixtures/runtime.ts';

@@ -38,7 +38,7 @@ describe('main-loop timers', () => {
     expect([posted.length, timers.consumeFired('heartbeat')]).toEqual([2, true]);
   });
 
-  it('ignores a firing if the timer was cancelled while its input was queued', async () => {
+  it('ignores a firing if the timer was canceled while its input was queued', async () => {
     const { time, timers, posted } = setUp();
     timers.request({ timer: 'deadLeader', delayMs: 50 });
     await time.pass(60);

@@ -36,12 +36,12 @@ export class NodeTimers {
     }
   }
 
-  /** True if `timer` fired and was neither set nor cancelled since. Call once per firing. */
+  /** True if `timer` fired and was neither set nor canceled since. Call once per firing. */
   consumeFired(timer: TimerName): boolean {
     return this.#fired.delete(timer);
   }
 
-  /** Cancels all timers; none can be set afterwards. */
+  /** Cancels all timers; none can be set afterward. */
   close(): void {
     this.#isClosed = true;
     for (const timer of this.#running) timer.cancel();

@@ -12,11 +12,11 @@ function setUp() {
   const request = (name: string, deadlineMs = 0, sizeBytes = 1) => ({
     deadlineMs,
     sizeBytes,
-    isCancelled: false,
+    isCanceled: false,
     reject: (error: Error) => void rejected.push(`${name}: ${error.message}`),
   });
   const cancel = (item: ReturnType<typeof request>): void => {
-    item.isCancelled = true;
+    item.isCanceled = true;
     queue.cancel(item);
   };
   return { time, room: queue, refused: rejected, request, cancel, lines };
@@ -72,7 +72,7 @@ describe('RequestQueue', () => {
     expect(queue.length).toBe(1);
   });
 
-  it('honours the earlier deadline of a request that was enqueued later', async () => {
+  it('honors the earlier deadline of a request that was enqueued later', async () => {
     const { time, room: queue, refused: rejected, request } = setUp();
     queue.enqueue(request('long', 10_000));
     queue.watchDeadlines();
@@ -100,7 +100,7 @@ describe('RequestQueue', () => {
     let scans = 0;
     queue.enqueue({
       ...request('patient'),
-      get isCancelled() {
+      get isCanceled() {
         scans += 1;
         return false;
       },
@@ -113,7 +113,7 @@ describe('RequestQueue', () => {
     expect(scans).toBeLessThan(10);
   });
 
-  it('keeps the order when requests are cancelled', async () => {
+  it('keeps the order when requests are canceled', async () => {
     const { time, room: queue, request } = setUp();
     const a = request('a');
     const c = request('c');
@@ -151,7 +151,7 @@ describe('RequestQueue', () => {
     expect(lines).toHaveLength(2);
   });
 
-  it('frees the capacity for each cancelled request', () => {
+  it('frees the capacity for each canceled request', () => {
     const { room: queue, refused: rejected, request, cancel } = setUp();
     const requests = Array.from({ length: 65_536 }, (_, i) => request(`${i}`, 0, 4096 - 512));
     for (const item of requests) queue.enqueue(item);
@@ -167,7 +167,7 @@ describe('RequestQueue', () => {
     expect(rejected).toHaveLength(2);
   });
 
-  it('skips cancelled requests without rejecting them again', async () => {
+  it('skips canceled requests without rejecting them again', async () => {
     const { time, room: queue, refused: rejected, request, cancel } = setUp();
     const requests = ['a', 'b', 'c', 'd', 'e'].map((name) => request(name, 20));
     for (const item of requests) queue.enqueue(item);

@@ -25,7 +25,7 @@ export interface QueuedRequest {
   readonly deadlineMs: number;
   readonly sizeBytes: number;
   /** True once the caller has aborted; {@link RequestQueue.cancel} removes the request. */
-  readonly isCancelled: boolean;
+  readonly isCanceled: boolean;
   /** Rejects the request: it was never handled. */
   reject(error: Error): void;
 }
@@ -41,7 +41,7 @@ export class RequestQueue<T extends QueuedRequest> {
   readonly #clock: Clock;
   readonly #limits: NodeLimits;
   readonly #logger: RateLimitedLogger;
-  /** Includes cancelled requests, which are removed lazily. */
+  /** Includes canceled requests, which are removed lazily. */
   readonly #requests = new RingBuffer<T>();
   #length = 0;
   /** The total size of the queued requests, without their overhead. */
@@ -69,7 +69,7 @@ export class RequestQueue<T extends QueuedRequest> {
     });
   }
 
-  /** The number of queued requests, excluding cancelled ones. */
+  /** The number of queued requests, excluding canceled ones. */
   get length(): number {
     return this.#length;
   }
@@ -98,7 +98,7 @@ export class RequestQueue<T extends QueuedRequest> {
   cancel(request: T): void {
     this.#bytes -= request.sizeBytes;
     this.#length -= 1;
-    // Removes cancelled requests in bulk, because thousands may be cancelled at once.
+    // Removes canceled requests in bulk, because thousands may be canceled at once.
     if (this.#requests.length > 2 * this.#length) this.#retain(() => true);
   }
 
@@ -109,7 +109,7 @@ export class RequestQueue<T extends QueuedRequest> {
       request !== undefined;
       request = this.#requests.shift()
     ) {
-      if (request.isCancelled) continue;
+      if (request.isCanceled) continue;
       this.#length -= 1;
       this.#bytes -= request.sizeBytes;
       return request;
@@ -143,7 +143,7 @@ export class RequestQueue<T extends QueuedRequest> {
   rejectAll(error: Error): void {
     this.#timer.cancel();
     this.#scanAtMs = Number.POSITIVE_INFINITY;
-    for (const request of this.#requests.drain()) if (!request.isCancelled) request.reject(error);
+    for (const request of this.#requests.drain()) if (!request.isCanceled) request.reject(error);
     this.#bytes = 0;
     this.#length = 0;
   }
@@ -163,14 +163,14 @@ export class RequestQueue<T extends QueuedRequest> {
     this.#noScanBeforeMs = this.#clock.monotonicMs() + pauseMs;
   }
 
-  /** Retains the requests that match the predicate, in order, and drops cancelled ones. */
+  /** Retains the requests that match the predicate, in order, and drops canceled ones. */
   #retain(predicate: (request: T) => boolean): void {
     this.#length = 0;
     this.#bytes = 0;
     this.#earliestMs = 0;
     for (let left = this.#requests.length; left > 0; left -= 1) {
       const request = this.#requests.shift();
-      if (request?.isCancelled === false && predicate(request)) this.#add(request);
+      if (request?.isCanceled === false && predicate(request)) this.#add(request);
     }
   }
 }

@@ -112,7 +112,7 @@ export class Requests {
       const request: ChangeRequest = {
         deadlineMs: this.#deadline(timeoutMs),
         sizeBytes: 0,
-        get isCancelled() {
+        get isCanceled() {
           return future.isSettled;
         },
         reject: (error) => future.rejected(error),

@@ -74,7 +74,7 @@ export class Delays {
   /**
    * Returns the lag of the oldest unapplied entry or of the entries just applied, whichever is
    * larger. The latter matters for a synchronous FSM: status cannot be queried while it runs, and
-   * its queue may be empty afterwards.
+   * its queue may be empty afterward.
    */
   applyLagMs(): number {
     const nowMs = this.#nowMs();

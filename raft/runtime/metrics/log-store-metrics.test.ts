@@ -58,7 +58,7 @@ async function agesOf(
 }
 
 // Go: TestEmitsLogStoreMetrics
-it('reports the age of the first entry every 10 s until it is cancelled', async () => {
+it('reports the age of the first entry every 10 s until it is canceled', async () => {
   const time = new VirtualTime();
   const store = new HookedStore();
   store.inner.storeLogs([{ ...logOf(1, 1), appendedAt: time.clock.wallTime() }, logOf(2, 1)]);

@@ -36,16 +36,16 @@ async function oldestLogAgeMs(logs: LogStore, clock: Clock): Promise<number> {
 }
 
 /**
- * Records the age of the first log entry every ten seconds, until the handle is cancelled. Go:
+ * Records the age of the first log entry every ten seconds, until the handle is canceled. Go:
  * `emitLogStoreMetrics`.
  */
 export function emitLogStoreMetrics({ dependencies, clock, telemetry }: NodeContext): TimerHandle {
   let timer: TimerHandle | null = null;
-  let isCancelled = false;
+  let isCanceled = false;
   const arm = (): void => {
     timer = clock.setTimer(INTERVAL_MS, () => {
       void oldestLogAgeMs(dependencies.logs, clock).then((ageMs) => {
-        if (isCancelled) return;
+        if (isCanceled) return;
         telemetry.record('raft.leader.oldestLogAge', ageMs);
         arm();
       });
@@ -54,7 +54,7 @@ export function emitLogStoreMetrics({ dependencies, clock, telemetry }: NodeCont
   arm();
   return {
     cancel() {
-      isCancelled = true;
+      isCanceled = true;
       timer?.cancel();
     },
   };

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { recordingLogger } from '../../../dev/fixtures/core.ts';
 import { ExtendedHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';

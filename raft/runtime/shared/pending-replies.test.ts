@@ -4,7 +4,7 @@ import {
   longerTimeouts,
   standaloneTransport,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import {
   ErrEnqueueTimeout,

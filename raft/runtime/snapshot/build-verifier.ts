@@ -50,7 +50,7 @@ export class BuildVerifier {
     this.#builder = builder;
   }
 
-  /** Set once a build has differed from the live FSM. The builder must not be used afterwards. */
+  /** Set once a build has differed from the live FSM. The builder must not be used afterward. */
   get mismatch(): Error | null {
     return this.#mismatch;
   }

@@ -96,7 +96,7 @@ export class DurableState {
 
   /**
    * Takes a checkpoint between two batches. Its `persist` syncs the databases first, because the
-   * log is compacted afterwards. If no database is in use, the result is a full snapshot.
+   * log is compacted afterward. If no database is in use, the result is a full snapshot.
    *
    * @param fail stops the node: a failed sync may lose data even if the next one succeeds, and a
    *   lost position would cause commands to be reapplied after a restart

@@ -59,7 +59,7 @@ class WriteTracker {
 /**
  * Lets an FSM write its snapshot. Also rejects if a write has failed, or if the FSM cancels the
  * sink or returns an error, as code ported from Go does. Otherwise the log would be compacted
- * without a complete snapshot, because `close()` of a cancelled sink succeeds.
+ * without a complete snapshot, because `close()` of a canceled sink succeeds.
  *
  * @param signal once aborted, writes reject with its reason, which aborts a running `persist`
  */
@@ -84,7 +84,7 @@ export async function persistInto(
     cancel() {
       ends.push('cancel');
       const cancel = () => sink.cancel();
-      // If close() was called first, wait for it to finish before cancelling.
+      // If close() was called first, wait for it to finish before canceling.
       return closed === null ? cancel() : closed.then(cancel, cancel);
     },
   };
@@ -96,7 +96,7 @@ export async function persistInto(
     writes.seal();
   }
   if (ends[0] === 'cancel') {
-    const text = 'persist() cancelled the sink, but did not throw an error';
+    const text = 'persist() canceled the sink, but did not throw an error';
     throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);
   }
   await (closed ?? writes.end());

@@ -111,7 +111,7 @@ async function feedBuilder(
 
 /**
  * Opens the base snapshot. Opening verifies all of its data and can be slow, so this rejects as
- * soon as the build is cancelled.
+ * soon as the build is canceled.
  */
 function openBase(
   snaps: SnapshotStore,

@@ -136,11 +136,11 @@ describe('SnapshotLoop.take', () => {
   });
 
   it.each([
-    [['cancel'], /^failed to persist snapshot: persist\(\) cancelled the sink/, []],
-    [['cancel', 'close'], /cancelled the sink, but did not throw an error$/, []],
+    [['cancel'], /^failed to persist snapshot: persist\(\) canceled the sink/, []],
+    [['cancel', 'close'], /canceled the sink, but did not throw an error$/, []],
     [['close', 'cancel'], /^$/, ['10@2']],
   ] as const)(
-    'stores the snapshot only if the sink is closed before it is cancelled: %o',
+    'stores the snapshot only if the sink is closed before it is canceled: %o',
     async (calls, error, expected) => {
       const { loop, fsm, snaps, taken } = setUp();
       const persist = async (sink: SnapshotSink): Promise<void> => {

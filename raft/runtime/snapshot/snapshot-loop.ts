@@ -160,7 +160,7 @@ export class SnapshotLoop {
       // A normal result, not a problem (upstream #638).
       this.#failure = null;
     } else if (this.#stopped || hasCode(error, 'ERR_SNAPSHOT_CANCELLED')) {
-      logger.info({ reason: error.message }, 'snapshot cancelled');
+      logger.info({ reason: error.message }, 'snapshot canceled');
     } else {
       logger.error({ error }, 'failed to take snapshot');
       this.#failure = { ...reasonOf(error), count: (this.#failure?.count ?? 0) + 1 };
@@ -199,7 +199,7 @@ export class SnapshotLoop {
     }
   }
 
-  /** Returns the snapshot's ID, or `null` to snapshot the live FSM. Rejects if it was cancelled. */
+  /** Returns the snapshot's ID, or `null` to snapshot the live FSM. Rejects if it was canceled. */
   async #build(): Promise<string | null> {
     const builder = this.#builder;
     const verifier = this.#verifier;

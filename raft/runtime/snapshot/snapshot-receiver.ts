@@ -112,7 +112,7 @@ export class SnapshotReceiver {
       await replaceState(this.#deps, sink, last, confirm);
       return null;
     } catch (thrown) {
-      // Stop first, or the node would keep responding while the sink is being cancelled.
+      // Stop first, or the node would keep responding while the sink is being canceled.
       this.#context.fail(asError(thrown));
       await this.#cancel(sink);
       throw thrown;
@@ -186,8 +186,8 @@ export class SnapshotReceiver {
   }
 
   #cancel(sink: SnapshotSink): Promise<void> {
-    const cancelling = cancelSink(sink, this.#context.node.logger);
-    return this.#context.watchdog.watchSnapshotStep('snapshot cancel', cancelling);
+    const canceling = cancelSink(sink, this.#context.node.logger);
+    return this.#context.watchdog.watchSnapshotStep('snapshot cancel', canceling);
   }
 
   async #create(effect: EffectOf<'receiveSnapshot'>): Promise<SnapshotSink> {

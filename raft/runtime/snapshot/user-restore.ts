@@ -32,7 +32,7 @@ interface RestoreRequest {
    * Null until reading begins. Until then, the caller can still retry the stream on another node.
    */
   reader: ReleasableReader | null;
-  /** The enqueue timeout, cancelled once the core accepts the request. */
+  /** The enqueue timeout, canceled once the core accepts the request. */
   enqueueTimer: TimerHandle | null;
   /** Receives the copy, which becomes a snapshot only when the sink is closed. */
   sink: SnapshotSink | null;
@@ -242,7 +242,7 @@ export class UserRestores {
     const { sink, pump } = requested;
     requested.sink = null;
     if (sink === null) return;
-    const cancelling = this.#tasks.add(cancelSink(sink, this.#context.node.logger));
-    await pump.withTimeout(cancelling, 'the snapshot store').catch(() => {});
+    const canceling = this.#tasks.add(cancelSink(sink, this.#context.node.logger));
+    await pump.withTimeout(canceling, 'the snapshot store').catch(() => {});
   }
 }

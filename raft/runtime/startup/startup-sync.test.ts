@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { standaloneTransport } from '../../../dev/fixtures/behaviour.ts';
+import { standaloneTransport } from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { logOf, TestCluster } from '../../../dev/fixtures/runtime.ts';
 import { newRaft } from '../../../index.ts';

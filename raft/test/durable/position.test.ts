@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { standaloneTransport } from '../../../dev/fixtures/behaviour.ts';
+import { standaloneTransport } from '../../../dev/fixtures/behavior.ts';
 import { delay, startServers } from '../../../dev/fixtures/durable/servers.ts';
 import { Gate } from '../../../dev/fixtures/runtime.ts';
 import { SimulatedDatabase } from '../../../dev/sim/durable/simulated-database.ts';

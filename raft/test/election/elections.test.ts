@@ -7,7 +7,7 @@ import {
   leadersOf,
   standaloneTransport,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { ExtendedHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';

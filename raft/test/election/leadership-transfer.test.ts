@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import type { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -112,9 +112,9 @@ describe('a leadership transfer', () => {
     for (const future of [raft.verifyLeader(), raft.getConfiguration(), raft.snapshot()]) {
       expect(await time.error(future)).toBeNull();
     }
-    const afterwards = transfer.error().then(() => raft.apply(utf8('y')).error());
+    const afterward = transfer.error().then(() => raft.apply(utf8('y')).error());
     expect((await time.error(transfer))?.message).toMatch(/transfer timeout|TimeoutNow/);
-    expect(await time.result(afterwards)).toBeNull();
+    expect(await time.result(afterward)).toBeNull();
     expect(leader.applied).toEqual(['behind', 'y']);
     await nodes.close();
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { startUnbootstrapped } from '../../../dev/fixtures/behaviour.ts';
+import { startUnbootstrapped } from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { ExtendedHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, logOf } from '../../../dev/fixtures/runtime.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { newContext } from '../../../dev/fixtures/context.ts';
 import { ListFSM, TestCluster, type TestNode, turn } from '../../../dev/fixtures/runtime.ts';
 import { newRaft } from '../../../index.ts';

@@ -3,7 +3,7 @@ import {
   type ClusterWithLeader,
   startUnbootstrapped,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { ExtendedHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, logOf } from '../../../dev/fixtures/runtime.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import {
   backupMeta,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { applyMany } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany } from '../../../dev/fixtures/behavior.ts';
 import { voters } from '../../../dev/fixtures/core.ts';
 import { diskSnapshots, stoppedNode, storeSnapshot } from '../../../dev/fixtures/recovery.ts';
 import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';

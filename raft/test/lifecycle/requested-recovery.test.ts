@@ -90,7 +90,7 @@ describe('startup with a pending recovery request', () => {
     ['none', 0, ['kept', ...ALL.slice(1)]],
     ['restoring', 1, ALL],
   ] as const)(
-    'honours noSnapshotRestoreOnStart unless a restore was interrupted (Restoring=%s)',
+    'honors noSnapshotRestoreOnStart unless a restore was interrupted (Restoring=%s)',
     async (mark, restores, all) => {
       const { nodes, survivor, store } = await afterRequest();
       survivor.config = { ...survivor.config, noSnapshotRestoreOnStart: true };

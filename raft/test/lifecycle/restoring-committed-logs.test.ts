@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { Gate, ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { newInmemCommitTrackingStore } from '../../../store/inmem-store.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, leadersOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, leadersOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrNotLeader } from '../../errors.ts';

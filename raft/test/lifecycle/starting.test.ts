@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { configurationEntry, voters } from '../../../dev/fixtures/core.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { ListFSM, TestCluster } from '../../../dev/fixtures/runtime.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 
 it('rejects a voter with an unreachable address, keeping a single-server cluster available', async () => {

@@ -3,7 +3,7 @@ import {
   type ClusterWithLeader,
   firstOf,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import type { TestNode } from '../../../dev/fixtures/runtime.ts';
 import { startSteadyWriter } from '../../../dev/fixtures/steady-client.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -86,7 +86,7 @@ describe('a cluster undergoing membership changes', () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     expect(await time.error(raft.demoteVoter(leader.id))).toBeNull();
     const next = await nodes.leader(others);
-    await time.result(next.raft.apply(utf8('afterwards')));
+    await time.result(next.raft.apply(utf8('afterward')));
     await nodes.waitForConvergence(1);
     expect([raft.state(), raft.fatal]).toEqual([RaftState.Follower, null]);
     expect(leader.lines).toContain('info: demoted ourself, transitioning to follower');
@@ -106,7 +106,7 @@ describe('a cluster undergoing membership changes', () => {
       const changed = raft[change](leader.id, 0, { unchecked: true });
       expect(await time.error(changed)).toBe(ErrLeadershipLost);
       const next = await nodes.leader(others);
-      await time.result(next.raft.apply(utf8('afterwards')));
+      await time.result(next.raft.apply(utf8('afterward')));
       nodes.connect();
       await nodes.waitForConvergence(1);
       expect([raft.state(), raft.fatal]).toEqual([RaftState.Follower, null]);

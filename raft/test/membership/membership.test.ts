@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { Gate, ListFSM, TestCluster, type TestNode, turn } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { type Configuration, ServerSuffrage } from '../../configuration.ts';

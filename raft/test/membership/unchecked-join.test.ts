@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';

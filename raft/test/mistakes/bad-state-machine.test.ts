@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { failures, garbage, RejectionWatch, silence } from '../../../dev/fixtures/fault.ts';
 import { ListFSM, TestCluster } from '../../../dev/fixtures/runtime.ts';
 import { newRaft } from '../../../index.ts';

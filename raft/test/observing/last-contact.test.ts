@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 
 // A step of the wall clock stands in for the rounding differences between two real clocks.
 describe('the time of the last contact', () => {

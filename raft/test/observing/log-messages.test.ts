@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger.ts';
 import {

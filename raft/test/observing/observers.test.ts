@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { Channel } from '../../../internal/channel.ts';
 import { newObserver } from '../../../observer/observer.ts';

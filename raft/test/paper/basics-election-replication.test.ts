@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import {
   ackFrom,
   appendReplied,
@@ -183,7 +183,7 @@ describe('§5.2 Leader election', () => {
     ).toBe(true);
   });
 
-  it('§5.2 a candidate recognises a leader whose term is at least as large', () => {
+  it('§5.2 a candidate recognizes a leader whose term is at least as large', () => {
     for (const term of [2, 3]) {
       const node = newNode(noPreVote);
       campaign(node);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import {
   ackFrom,
   appendReplied,

@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { beforeNextSinkCloses, firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { beforeNextSinkCloses, firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
 import type { Raft } from '../../raft.ts';
@@ -204,13 +204,13 @@ describe('an AbortSignal', () => {
     const { raft, time, nodes, leader } = await startWithLeader(1);
     const { snaps } = leader;
     const creating = snaps.create.bind(snaps);
-    let cancelled = 0;
+    let canceled = 0;
     snaps.create = async (...args) => {
       const sink = await creating(...args);
-      const cancelling = sink.cancel.bind(sink);
+      const canceling = sink.cancel.bind(sink);
       sink.cancel = () => {
-        cancelled += 1;
-        return cancelling();
+        canceled += 1;
+        return canceling();
       };
       return sink;
     };
@@ -220,7 +220,7 @@ describe('an AbortSignal', () => {
     caller.abort();
     expect(await time.error(restore)).toEqual(aborted);
     await time.pass(5);
-    expect(cancelled).toBe(1);
+    expect(canceled).toBe(1);
     await nodes.close();
   });
 });

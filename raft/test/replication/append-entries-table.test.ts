@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { standaloneTransport } from '../../../dev/fixtures/behaviour.ts';
+import { standaloneTransport } from '../../../dev/fixtures/behavior.ts';
 import {
   appendRequestFrom,
   campaign,

@@ -3,7 +3,7 @@ import {
   longerTimeouts,
   standaloneTransport,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM, logOf, TestCluster } from '../../../dev/fixtures/runtime.ts';

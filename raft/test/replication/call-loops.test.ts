@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { starvingCalls } from '../../../dev/fixtures/retry-loop.ts';
 import { backupMeta, TestCluster } from '../../../dev/fixtures/runtime.ts';
 import {

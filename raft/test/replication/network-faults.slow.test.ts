@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { leadersOf } from '../../../dev/fixtures/behaviour.ts';
+import { leadersOf } from '../../../dev/fixtures/behavior.ts';
 import { TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { startSteadyWriter, type Writer } from '../../../dev/fixtures/steady-client.ts';
 import { utf8 } from '../../../internal/bytes.ts';

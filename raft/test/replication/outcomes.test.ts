@@ -3,7 +3,7 @@ import {
   type ClusterWithLeader,
   firstOf,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import { ExtendedHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';

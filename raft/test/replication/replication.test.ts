@@ -5,7 +5,7 @@ import {
   longerTimeouts,
   standaloneTransport,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import {
   appendReplied,
   command,

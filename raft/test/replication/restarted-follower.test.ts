@@ -4,7 +4,7 @@ import {
   firstOf,
   longerTimeouts,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import type { TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import type { ObservationData } from '../../observation.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, standaloneTransport, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { firstOf, standaloneTransport, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { elect, headerOf, leadershipOf, newNode, step } from '../../../dev/fixtures/core.ts';
 import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { delay, startServers } from '../../../dev/fixtures/durable/servers.ts';
 import {
   backupMeta,

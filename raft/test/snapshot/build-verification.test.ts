@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { backupMeta, Gate, ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { TestBuilder } from '../../../dev/fixtures/snapshot/test-builder.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -102,7 +102,7 @@ describe('verification', () => {
     expect(complaints(cluster.leader)).toEqual([]);
   });
 
-  it('repeats a first check that a restore cancelled', async () => {
+  it('repeats a first check that a restore canceled', async () => {
     const cluster = await singleNode();
     const { time, leader, raft, builder, live } = cluster;
     const gate = new Gate();
@@ -178,11 +178,11 @@ describe('verification', () => {
     const { time, leader, raft, builder, snapshot } = await singleNode();
     const gate = new Gate();
     builder.afterBuild = gate.pass;
-    const cancelled = raft.snapshot();
+    const canceled = raft.snapshot();
     await time.until(() => gate.waiting === 1);
     await time.result(raft.restore(backupMeta(5), Readable.from([utf8('["r"]')])));
     gate.open();
-    expect(await time.error(cancelled)).toMatchObject({ code: 'ERR_SNAPSHOT_CANCELLED' });
+    expect(await time.error(canceled)).toMatchObject({ code: 'ERR_SNAPSHOT_CANCELLED' });
     await snapshot();
     expect(await storedState(leader)).toEqual(['r']);
     expect(raft.status().snapshotWorkerFailure).toBeNull();
@@ -192,12 +192,12 @@ describe('verification', () => {
     const { time, leader, raft, live } = await singleNode();
     const gate = new Gate();
     live.onPersist = gate.pass;
-    const cancelled = raft.snapshot();
+    const canceled = raft.snapshot();
     await time.until(() => gate.waiting === 1);
     const shutdown = raft.shutdown();
     gate.open();
     await time.result(shutdown);
-    expect(await cancelled.error()).toBe(ErrRaftShutdown);
+    expect(await canceled.error()).toBe(ErrRaftShutdown);
     expect(await leader.snaps.list()).toEqual([]);
     expect(complaints(leader)).toEqual([]);
     expect(raft.status().snapshotWorkerFailure).toBeNull();

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { voters } from '../../../dev/fixtures/core.ts';
 import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { newRaft } from '../../../index.ts';

@@ -3,7 +3,7 @@ import {
   applyMany,
   beforeNextSinkCloses,
   startWithLeader,
-} from '../../../dev/fixtures/behaviour.ts';
+} from '../../../dev/fixtures/behavior.ts';
 import { voters } from '../../../dev/fixtures/core.ts';
 import type { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { applyMany, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { voters } from '../../../dev/fixtures/core.ts';
 import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import type { TestNode } from '../../../dev/fixtures/runtime.ts';
 import { RaftError } from '../../../internal/raft-error.ts';

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import {
   backupMeta,
@@ -191,7 +191,7 @@ describe('a snapshot build', () => {
   }
 
   it.each([Batching, StoringConfigurations])(
-    'honours skipEntries when replaying the log, as a restart does: %o',
+    'honors skipEntries when replaying the log, as a restart does: %o',
     async (FSM) => {
       const { nodes, time, leader, raft } = await singleNode(FSM);
       const skipEntries = [nameOfEntry(await leader.store.getLog(raft.lastIndex()))];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { applyMany, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { applyMany, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { ExtendedHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM } from '../../../dev/fixtures/runtime.ts';
 import { startSteadyWriter } from '../../../dev/fixtures/steady-client.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { backupMeta, Gate, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import type { Future } from '../../future.ts';

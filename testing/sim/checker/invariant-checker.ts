@@ -32,7 +32,7 @@ export interface Watcher {
   /** A node was first observed to be the leader of `term`. */
   elected?(node: NodeView, term: number): void;
   /** A node acted as leader in a term that already has a different leader. */
-  rivalled?(node: NodeView, term: number, leader: ServerID): void;
+  rivaled?(node: NodeView, term: number, leader: ServerID): void;
   /** `node` reported an index as committed. Called once per index, in order. */
   committed?(node: NodeView, index: number, entry: EntryFact): void;
   /** A node sent a request. `to` is the owner of the target address, if any. */
@@ -349,7 +349,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
     const leader = this.facts.leaderOf(term);
     if (leader === node.id) return;
     if (leader !== undefined) {
-      for (const handler of this.#handlersFor('rivalled')) handler(node, term, leader);
+      for (const handler of this.#handlersFor('rivaled')) handler(node, term, leader);
       return;
     }
     this.facts.recordLeader(node, term);

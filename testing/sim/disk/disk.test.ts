@@ -352,7 +352,7 @@ describe('snapshots on a simulated disk', () => {
     expect(left).toEqual(new Set([0, 7]));
   });
 
-  it('leave no files behind when cancelled or when a write fails', async () => {
+  it('leave no files behind when canceled or when a write fails', async () => {
     const { disk, end: runUntilSettled, write } = await open();
     await runUntilSettled((await write()).cancel());
     const sink = await write();

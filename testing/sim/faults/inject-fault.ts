@@ -117,7 +117,7 @@ function split(network: SimNetwork, { cluster, node, others, random }: FaultCont
  */
 function swapClusterAddresses({ cluster, node, random, durationMs, later }: FaultContext): boolean {
   const { network } = cluster.world;
-  const others = cluster.neighbours;
+  const others = cluster.neighbors;
   const other = oneOf(random, others);
   const all = [...cluster.nodes, ...others];
   if (other === undefined || !all.every(({ knowsCluster }) => knowsCluster)) return false;

@@ -62,10 +62,10 @@ async function connect(seed = 1) {
   const world = setUp(seed);
   const a = world.listen('a');
   const b = world.listen('b');
-  const dialled = a.layer.dial('b', 100);
+  const dialed = a.layer.dial('b', 100);
   const accepted = b.layer.accept().catch(() => b.layer.accept());
   await world.run(20);
-  const near = await dialled;
+  const near = await dialed;
   const far = await accepted;
   const atA = new RecordingHandler();
   const atB = new RecordingHandler();

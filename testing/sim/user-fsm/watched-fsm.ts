@@ -94,7 +94,7 @@ class OpenSnapshot implements FSMSnapshot {
 /**
  * Wraps a user's state machine and checks its state after every `apply` and `applyBatch`. As on a
  * real node, only one snapshot is open at a time. A snapshot taken by the node stays open while the
- * next entry is applied, and is persisted afterwards.
+ * next entry is applied, and is persisted afterward.
  */
 export class WatchedFSM implements FSM {
   /** Set when the state machine applies batches. */

@@ -75,12 +75,12 @@ export interface Profile {
   /** The network delay distribution. */
   readonly spread: DelayDistribution;
   /** The size of a second cluster on the same network, reached through misrouted addresses. */
-  readonly neighbours: number;
+  readonly neighbors: number;
   /**
    * Whether the second cluster starts together with the one under test, as in multi-Raft, so that
    * their indexes and terms coincide. Otherwise its terms are far higher.
    */
-  readonly neighboursAreNew: boolean;
+  readonly neighborsAreNew: boolean;
   /** Whether some nodes ignore cluster IDs, like Go's, until a restart upgrades them. */
   readonly oldNodes: boolean;
   /** Whether nodes use `NetworkTransport` over byte streams rather than whole messages. */
@@ -176,8 +176,8 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
     userRestores: random.next() < 0.4,
     spread: oneOf<DelayDistribution>(random, ['even', 'exponential', 'heavy-tail']),
     restoreMs: oneOf(random, [0, 0, 0, 0, 30, 300]),
-    neighbours: oneOf(random, [0, 0, 0, 0, 0, 3, 1]),
-    neighboursAreNew: false,
+    neighbors: oneOf(random, [0, 0, 0, 0, 0, 3, 1]),
+    neighborsAreNew: false,
     oldNodes: random.next() < 0.2,
     realTransport: false,
     limits: drawLimits(random),
@@ -201,8 +201,8 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
   const onFiles = profile.segmentBytes > 0 && fixed.atomicStores !== false && !fixed.separateStores;
   const store = onFiles ? { atomicStores: true, separateStores: false } : { segmentBytes: 0 };
   Object.assign(profile, { realTransport, ...store });
-  // A server without a cluster ID follows any leader, so with neighbours all must have an ID.
-  if (profile.neighbours > 0) {
+  // A server without a cluster ID follows any leader, so with neighbors all must have an ID.
+  if (profile.neighbors > 0) {
     const alone = { spares: 0, memberChanges: false, userRestores: false, oldNodes: false };
     return Object.assign(profile, alone);
   }

@@ -67,7 +67,7 @@ describe('Scheduler', () => {
     expect(seen).toEqual(['1 a']);
   });
 
-  it('does not fire a cancelled timer', async () => {
+  it('does not fire a canceled timer', async () => {
     const { scheduler, seen, see, runTo } = setUp();
     const process = new SimProcess(scheduler, 'p');
     process.setTimer(3, see('never')).cancel();

@@ -20,7 +20,7 @@ export class SimEvent implements QueuedEvent, TimerHandle {
   readonly process: SimProcess | null;
   /** When a paused process resumes, overdue timers fire before pending I/O is delivered. */
   readonly isTimer: boolean;
-  /** The callback; `null` once it has run or been cancelled. */
+  /** The callback; `null` once it has run or been canceled. */
   run: (() => void) | null;
 
   constructor(

@@ -237,7 +237,7 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   emptyDisks(): void {
     this.world.write?.(this.id, 'gets an empty disk');
     [this.disk, this.stableDisk] = this.#newDisks();
-    // Invariants discard a node's past acknowledgements only after a disk rollback.
+    // Invariants discard a node's past acknowledgments only after a disk rollback.
     for (const disk of this.disks) disk.rollBack(new DiskImage());
     this.#isLost = false;
     this.#wasEmptied = true;

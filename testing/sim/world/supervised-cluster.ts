@@ -21,7 +21,7 @@ export class SupervisedCluster<R extends RunningProgram = RunningProgram> {
   /** The environment shared by the nodes. */
   readonly world: World;
   /** The servers of a second cluster, reached through misrouted addresses. */
-  neighbours: readonly SimNode[] = [];
+  neighbors: readonly SimNode[] = [];
   /** Set once the final checks start to transfer leadership, which causes elections. */
   expectsElections = false;
   readonly #program: Program<R>;

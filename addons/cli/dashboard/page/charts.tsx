@@ -3,7 +3,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
 import { humanizeCount } from '../../../../internal/text.ts';
 import type { Sample } from '../view.ts';
-import { colourOf, formatTime, periodOf } from './shown.ts';
+import { colorOf, formatTime, periodOf } from './shown.ts';
 
 /** The minimum y-axis range, so noise near zero does not look like a spike. */
 const MIN_Y_RANGE = 10;
@@ -11,7 +11,7 @@ const COMPACT = new Intl.NumberFormat('en-US', { notation: 'compact' });
 
 interface Line {
   readonly name: string;
-  readonly colour: string;
+  readonly color: string;
   readonly read: (sample: Sample) => number | null;
 }
 
@@ -28,10 +28,10 @@ function formatMs(valueMs: number): string {
 
 function optionsFor(lines: readonly Line[], box: HTMLElement): UPlot.Options {
   // Read on every draw, so the chart follows switches between light and dark mode.
-  const colour = (name: string) => () => getComputedStyle(box).getPropertyValue(name);
+  const color = (name: string) => () => getComputedStyle(box).getPropertyValue(name);
   const { fontSize, fontFamily } = getComputedStyle(box);
   const em = Number.parseFloat(fontSize);
-  const axis = { stroke: colour('--soft'), font: `${em}px ${fontFamily}`, ticks: { show: false } };
+  const axis = { stroke: color('--soft'), font: `${em}px ${fontFamily}`, ticks: { show: false } };
   return {
     width: box.clientWidth,
     height: box.clientHeight,
@@ -52,13 +52,13 @@ function optionsFor(lines: readonly Line[], box: HTMLElement): UPlot.Options {
         ...axis,
         size: 3.3 * em,
         space: 2 * em,
-        grid: { stroke: colour('--edge'), width: 1 },
+        grid: { stroke: color('--edge'), width: 1 },
         values: (_, values) => values.map((value) => COMPACT.format(value)),
       },
     ],
     series: [
       {},
-      ...lines.map((line) => ({ stroke: colour(line.colour), width: 2, points: { show: false } })),
+      ...lines.map((line) => ({ stroke: color(line.color), width: 2, points: { show: false } })),
     ],
   };
 }
@@ -80,11 +80,11 @@ function Chart({ title, samples, lines, show }: Props): JSX.Element {
     <section class="chart">
       <h2>{title}</h2>
       <p>
-        {lines.map(({ name, colour, read }) => {
+        {lines.map(({ name, color, read }) => {
           const value = newest === undefined ? null : read(newest);
           return (
             <span key={name}>
-              {name !== '' && <i style={{ background: `var(${colour})` }} />}
+              {name !== '' && <i style={{ background: `var(${color})` }} />}
               {name} <b>{value === null ? '–' : show(value)}</b>
             </span>
           );
@@ -99,12 +99,12 @@ function Chart({ title, samples, lines, show }: Props): JSX.Element {
 export function Charts(props: Pick<Props, 'samples'> & { ids: readonly string[] }): JSX.Element {
   const { samples, ids } = props;
   const ofCluster = (field: 'writesPerSecond' | 'commitLatencyMs'): Line[] => [
-    { name: '', colour: '--soft', read: (sample) => sample[field] },
+    { name: '', color: '--soft', read: (sample) => sample[field] },
   ];
   const ofServers = (field: 'lag' | 'eventLoopDelayMs'): Line[] =>
     ids.map((id) => ({
       name: id,
-      colour: colourOf(ids, id),
+      color: colorOf(ids, id),
       read: ({ servers }) => servers.find((server) => server.id === id)?.[field] ?? null,
     }));
   const charts = [

@@ -4,7 +4,7 @@ import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../../inte
 import type { Diagnosis, ServerRow } from '../../../admin/diagnosis/diagnosis-types.ts';
 import type { Change } from '../view.ts';
 import { Confirmation, LABELS } from './confirmation.tsx';
-import { colourOf } from './shown.ts';
+import { colorOf } from './shown.ts';
 
 function shown(value: number | null, show: (value: number) => string): string {
   return value === null ? '–' : show(value);
@@ -76,7 +76,7 @@ export function Members({ diagnosis, ids, allowsChanges }: Props): JSX.Element {
           {diagnosis.servers.map((row) => (
             <tr key={`${row.id} ${row.address}`}>
               <th scope="row">
-                <i style={{ background: `var(${colourOf(ids, row.id)})` }} />
+                <i style={{ background: `var(${colorOf(ids, row.id)})` }} />
                 {row.id || '?'}
               </th>
               <td class="role" data-role={/^[A-Z ]+$/.test(row.role) ? 'wrong' : row.role}>

@@ -1,8 +1,8 @@
 import type { Sample } from '../view.ts';
 
 const MIN_PERIOD_MS = 30_000;
-/** Distinguishable colours from the playground theme, excluding red. */
-const COLOURS = [2, 3, 5, 4, 6].map((number) => `--strong-${number}`);
+/** Distinguishable colors from the playground theme, excluding red. */
+const COLORS = [2, 3, 5, 4, 6].map((number) => `--strong-${number}`);
 
 /** Formats the time of day, such as 03:12:45. */
 export function formatTime(timeMs: number): string {
@@ -21,7 +21,7 @@ export function idsOf(samples: readonly Sample[]): string[] {
   return [...ids].filter((id) => id !== '').sort();
 }
 
-/** Returns the CSS variable for a server's colour. */
-export function colourOf(ids: readonly string[], id: string): string {
-  return COLOURS[ids.indexOf(id) % COLOURS.length] ?? '--line';
+/** Returns the CSS variable for a server's color. */
+export function colorOf(ids: readonly string[], id: string): string {
+  return COLORS[ids.indexOf(id) % COLORS.length] ?? '--line';
 }

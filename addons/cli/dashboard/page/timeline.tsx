@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import type { Sample } from '../view.ts';
-import { colourOf, formatTime, periodOf } from './shown.ts';
+import { colorOf, formatTime, periodOf } from './shown.ts';
 
 const MAX_EVENTS = 4;
 
@@ -50,7 +50,7 @@ function Lane({ samples, ids, id }: Props & { readonly id: string }): JSX.Elemen
     sample.leader === id ? `term ${sample.term}` : roleIn(sample, id),
   );
   return (
-    <div class="lane" style={{ color: `var(${colourOf(ids, id)})` }}>
+    <div class="lane" style={{ color: `var(${colorOf(ids, id)})` }}>
       {spans.map(({ state, first, toMs: endMs }, i) => {
         const startMs = spans[i - 1]?.toMs ?? first.timeMs;
         const role = roleIn(first, id);

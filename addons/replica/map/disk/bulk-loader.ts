@@ -1,7 +1,7 @@
 import type { Pair, RecordKey } from './record-ranges.ts';
 import { checksumOf, type Records } from './records.ts';
 
-/** Thresholds for starting a write. The count is capped because queueing blocks the event loop. */
+/** Thresholds for starting a write. The count is capped because queuing blocks the event loop. */
 const WRITE_BYTES = 8 * 2 ** 20;
 const WRITE_RECORDS = 20_000;
 

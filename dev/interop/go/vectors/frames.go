@@ -15,11 +15,11 @@ import (
 // A recorder is a pipe-based stream layer that captures a NetworkTransport's output.
 type recorder struct {
 	incoming chan net.Conn
-	dialled  chan net.Conn
+	dialed  chan net.Conn
 }
 
 func newRecorder() *recorder {
-	return &recorder{incoming: make(chan net.Conn), dialled: make(chan net.Conn, 1)}
+	return &recorder{incoming: make(chan net.Conn), dialed: make(chan net.Conn, 1)}
 }
 
 func (r *recorder) Accept() (net.Conn, error) {
@@ -35,7 +35,7 @@ func (r *recorder) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0,
 
 func (r *recorder) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 	near, far := net.Pipe()
-	r.dialled <- far
+	r.dialed <- far
 	return near, nil
 }
 
@@ -67,7 +67,7 @@ func requestFrame(newTime bool, call func(*raft.NetworkTransport)) []byte {
 	defer transport.Close()
 	done := make(chan struct{})
 	go func() { defer close(done); call(transport) }()
-	conn := <-layer.dialled
+	conn := <-layer.dialed
 	got := readUntilQuiet(conn)
 	conn.Close()
 	<-done

@@ -88,7 +88,7 @@ export class BuildMonitor {
     this.#wrongBuild = null;
     const close = sink.close.bind(sink);
     sink.close = () => {
-      if (this.#isCancelled) this.#violated('cancelled-builds-end', 'stores a cancelled build');
+      if (this.#isCanceled) this.#violated('canceled-builds-end', 'stores a canceled build');
       this.#record('build completes');
       return close();
     };
@@ -126,7 +126,7 @@ export class BuildMonitor {
     return Object.assign(watched, { [writesAsHclog]: true });
   }
 
-  get #isCancelled(): boolean {
+  get #isCanceled(): boolean {
     if (this.#latest === null) return false;
     return this.#latest.signal.aborted || this.#latest.isRestored || this.#node.isRestoring;
   }
@@ -151,8 +151,8 @@ export class BuildMonitor {
 
   #checkCause({ cause, message }: Error): void {
     const { disk } = this.#node;
-    if (this.#isCancelled && cause === this.#latest?.error) {
-      this.#violated('cancelled-builds-end', `falls back after a cancellation: ${message}`);
+    if (this.#isCanceled && cause === this.#latest?.error) {
+      this.#violated('canceled-builds-end', `falls back after a cancellation: ${message}`);
     }
     const isDiskFault = disk.isCorrupt || (disk.hasFailed && DISK_ERROR.test(message));
     if (isDiskFault || this.#injected.has(cause)) return;

@@ -45,7 +45,7 @@ function drawCluster(random: Random): Partial<Profile> {
   return {
     nodes,
     spares: machines - nodes,
-    neighbours: 0,
+    neighbors: 0,
     // The operator makes these calls instead of the clients.
     memberChanges: false,
     userRestores: false,

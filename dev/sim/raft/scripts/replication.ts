@@ -79,11 +79,11 @@ export function pauseDuringElections(cluster: SupervisedCluster, random: Random)
 }
 
 /** Writes different commands simultaneously to two clusters in the same process. */
-export function writeToNeighbours(cluster: SupervisedCluster, random: Random): void {
-  const { neighbours } = cluster;
+export function writeToNeighbors(cluster: SupervisedCluster, random: Random): void {
+  const { neighbors } = cluster;
   for (let atMs = 700; atMs < 1900; atMs += 50) {
     cluster.later(atMs, () => {
-      for (const group of [cluster.nodes, neighbours]) {
+      for (const group of [cluster.nodes, neighbors]) {
         const leaders = group.filter(({ isLeader }) => isLeader);
         const leader = oneOf(random, leaders);
         if (leader !== undefined) flood(leader, 1, `${leader.address}.${atMs}.`);

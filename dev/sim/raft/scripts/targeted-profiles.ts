@@ -25,7 +25,7 @@ export const SNAPSHOTS: Partial<Profile> = {
   spares: 0,
   memberChanges: false,
   userRestores: false,
-  neighbours: 0,
+  neighbors: 0,
   oldNodes: false,
   trailingLogs: 0,
   snapshotThreshold: 1,
@@ -47,7 +47,7 @@ export const CHANGES: Partial<Profile> = { nodes: 3, spares: 2, memberChanges: t
 export const CHANGES_WITHOUT_PRE_VOTE: Partial<Profile> = {
   nodes: 5,
   spares: 0,
-  neighbours: 0,
+  neighbors: 0,
   memberChanges: true,
   preVoteDisabled: true,
   workEveryMs: 10,
@@ -57,7 +57,7 @@ export const CHANGES_WITHOUT_PRE_VOTE: Partial<Profile> = {
 export const CHANGES_AND_RESTORES: Partial<Profile> = {
   nodes: 3,
   spares: 0,
-  neighbours: 0,
+  neighbors: 0,
   memberChanges: true,
   userRestores: true,
   workEveryMs: 10,
@@ -101,7 +101,7 @@ export const PROMOTIONS: Partial<Profile> = {
   ...STALE_RESPONSES,
   nodes: 4,
   spares: 1,
-  neighbours: 0,
+  neighbors: 0,
   userRestores: false,
   workEveryMs: 100_000,
   trailingLogs: 1000,
@@ -117,7 +117,7 @@ export const NO_TRAILING_LOGS: Partial<Profile> = {
   snapshotThreshold: 8,
   snapshotIntervalMs: 50,
   proposalsPerSecond: 200,
-  neighbours: 0,
+  neighbors: 0,
   workEveryMs: 100_000,
   preVoteDisabled: false,
   rpcTimeoutMs: 60,
@@ -177,7 +177,7 @@ export const GROWN_FROM_ONE: Partial<Profile> = {
   trailingLogs: 1000,
   maxAppendEntries: 8,
   proposalsPerSecond: 100,
-  neighbours: 0,
+  neighbors: 0,
   oldNodes: false,
 };
 
@@ -187,7 +187,7 @@ export const JOINS: Partial<Profile> = {
   spares: 2,
   memberChanges: false,
   userRestores: false,
-  neighbours: 0,
+  neighbors: 0,
   mixedConfigs: false,
   rpcTimeoutMs: 400,
 };
@@ -207,7 +207,7 @@ export const USER_RESTORES: Partial<Profile> = {
   spares: 0,
   memberChanges: false,
   userRestores: true,
-  neighbours: 0,
+  neighbors: 0,
   oldNodes: false,
   mixedConfigs: false,
   heartbeatTimeoutMs: 100,
@@ -242,8 +242,8 @@ export const BLOCKING_RESTORES: Partial<Profile> = {
 /** Two clusters started together in one process, like the Raft groups of one service. */
 export const SIBLINGS: Partial<Profile> = {
   nodes: 3,
-  neighbours: 3,
-  neighboursAreNew: true,
+  neighbors: 3,
+  neighborsAreNew: true,
   mixedConfigs: false,
   oldNodes: false,
   realTransport: true,

@@ -24,7 +24,7 @@ import {
   deliverStaleResponses,
   pauseDuringElections,
   slowDownTheLeader,
-  writeToNeighbours,
+  writeToNeighbors,
 } from './replication.ts';
 import {
   abortRestores,
@@ -212,7 +212,7 @@ const replacedChanges = scripted(
   { ...ORPHANS, segmentBytes: 16_000, paddingBytes: 0, snapshotThreshold: 1_000_000 },
   restartAfterOrphans,
 );
-const siblings: TargetedRun = { ...scripted(SIBLINGS, writeToNeighbours), profile: SIBLINGS };
+const siblings: TargetedRun = { ...scripted(SIBLINGS, writeToNeighbors), profile: SIBLINGS };
 /** A sole voter adds voters without waiting for them. */
 export const uncheckedJoins = scripted(UNCHECKED_JOINS, joinUnchecked);
 /** A healthy network whose round-trip time is close to the leader lease. */

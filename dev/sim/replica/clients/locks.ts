@@ -33,7 +33,7 @@ function beginAttempt(
     timeoutMs: attemptOptions.ifAvailable === true ? DEFAULT_TIMEOUT_MS : NEVER,
     startedAt: NEVER,
     token: 0,
-    signalledAt: NEVER,
+    signaledAt: NEVER,
     silenceMs: 0,
     endedAt: NEVER,
     hasThrown: false,
@@ -167,7 +167,7 @@ async function runJob(
   client.trace(`${attempt.id} starts with token ${attempt.token}`);
   const aborted = new Promise<void>((resolve) => {
     const note = (): void => {
-      attempt.signalledAt = client.now();
+      attempt.signaledAt = client.now();
       if (attempt.endedAt === NEVER) client.trace(`the signal of ${attempt.id} is aborted`);
       resolve();
     };
@@ -196,7 +196,7 @@ async function runJob(
 /** Measures how long the replica applies nothing, and therefore cannot have seen a renewal. */
 async function measureSilence(client: Client, attempt: LockAttempt): Promise<void> {
   let last = { applied: -1, sinceAt: 0 };
-  while (Math.min(attempt.signalledAt, attempt.endedAt) === NEVER) {
+  while (Math.min(attempt.signaledAt, attempt.endedAt) === NEVER) {
     const { fsmIndex: applied } = client.replica.status();
     const nowAt = client.now();
     if (applied !== last.applied) last = { applied, sinceAt: nowAt };

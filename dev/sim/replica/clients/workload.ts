@@ -159,7 +159,7 @@ export class Workload implements ReplicaWorkload {
       calls: calls.length,
       'commands applied': steps.filter(({ command }) => command !== null).length,
       'jobs run': attempts.filter(hasStarted).length,
-      'jobs aborted': attempts.filter((attempt) => attempt.signalledAt < attempt.endedAt).length,
+      'jobs aborted': attempts.filter((attempt) => attempt.signaledAt < attempt.endedAt).length,
       'watch items': watches.flatMap(({ items }) => items).length,
       'version upgrades': new Set(steps.map(({ version }) => version || null)).size - 2,
       'restores that threw': incarnations.filter((incarnation) => incarnation.hasFailedRestore)

@@ -4,7 +4,7 @@ import { adviceText } from '../../../../addons/admin/diagnosis/advice.ts';
 import { diagnoseCluster } from '../../../../addons/admin/diagnosis/diagnose.ts';
 import type { Diagnosis } from '../../../../addons/admin/diagnosis/diagnosis-types.ts';
 import type { StatusResponse } from '../../../../addons/admin/diagnosis/status-responses.ts';
-import { AdminClient, diallerOver } from '../../../../addons/admin/requests/admin-client.ts';
+import { AdminClient, dialerOver } from '../../../../addons/admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../../../../addons/admin/requests/bodies.ts';
 import {
   HEALTH_CHECK,
@@ -39,7 +39,7 @@ async function run<T>(operator: Operator, command: (call: Call) => Promise<T>): 
   const { network, service } = operator.site;
   const process = new SimProcess(network.scheduler, 'command');
   const layer = new SimStreamLayer(network, process, service.nameOf('operator'), operator.random);
-  const client = new AdminClient(diallerOver(layer), process, '');
+  const client = new AdminClient(dialerOver(layer), process, '');
   const call: Call = async (address, { kind, name, readResult }, payload, timeoutMs) => {
     const body = await client.call(address, { kind, body: encodeBody(payload), timeoutMs });
     return decodeBody(name, body, readResult);

@@ -203,9 +203,9 @@ function lostDisk(deployment: Deployment, id: ServerID, random: Random): void {
 
 /** The server is off, and a replica of another service has its address. */
 function addressReused(deployment: Deployment, id: ServerID, random: Random): void {
-  const { neighbour } = deployment.operator.site;
-  neighbour?.start();
-  const taker = oneOf(random, neighbour?.service.hosts ?? []);
+  const { neighbor } = deployment.operator.site;
+  neighbor?.start();
+  const taker = oneOf(random, neighbor?.service.hosts ?? []);
   deployment.stop(id);
   for (const from of [...deployment.ids, OPERATOR])
     deployment.redirect(from, id, taker?.address ?? NOWHERE);

@@ -7,7 +7,7 @@ import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { newWorld, randomStreams, type TracedWorld } from '../../../../testing/sim/world/world.ts';
 import { NetworkWithDNS } from '../platform/dns.ts';
-import { Neighbour } from '../platform/neighbour.ts';
+import { Neighbor } from '../platform/neighbor.ts';
 import { Operator } from '../platform/operator.ts';
 import { type Host, Service } from '../platform/service.ts';
 import { ServiceMonitor } from '../platform/service-monitor.ts';
@@ -61,7 +61,7 @@ class DiagnosisRun {
       service,
       monitor: new ServiceMonitor(service, (rule, text) => plain.checker.violated(rule, text)),
       network,
-      neighbour: new Neighbour(service, network, IDS),
+      neighbor: new Neighbor(service, network, IDS),
       usesGossip: false,
       staleDNSProbability: 0,
       count: (what) => {
@@ -180,8 +180,8 @@ class DiagnosisRun {
   }
 
   async #until(isDone: () => boolean, ms: number): Promise<boolean> {
-    const { service, neighbour } = this.#operator.site;
-    const stepped = (process: SimProcess): void => neighbour?.service.cluster.stepped(process);
+    const { service, neighbor } = this.#operator.site;
+    const stepped = (process: SimProcess): void => neighbor?.service.cluster.stepped(process);
     const hasHappened = await service.cluster.until(isDone, ms, stepped);
     if (this.#world.checker.violation === null) return hasHappened;
     throw new Error('an invariant was violated');

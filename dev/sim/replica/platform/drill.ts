@@ -47,7 +47,7 @@ export function startDrill({ site }: Operator, hosts: readonly Host[], peers: re
   const checker = new InvariantChecker([], {}, () => scheduler.nowMs);
   network.watchers.set(name, checker);
   network.confine(name, (from, to) =>
-    mainChecker.violated('service-isolation', `the copy at ${from} has dialled ${to}`),
+    mainChecker.violated('service-isolation', `the copy at ${from} has dialed ${to}`),
   );
   const world = {
     ...service.cluster.world,

@@ -22,7 +22,7 @@ export class Fleet {
     return [...this.operator.hosts, ...this.stopped];
   }
 
-  /** Picks a host at random, favouring the leader. */
+  /** Picks a host at random, favoring the leader. */
   choose(hosts: readonly Host[]): Host | undefined {
     const { operator } = this;
     const leader = hosts.find(({ isLeader }) => isLeader);

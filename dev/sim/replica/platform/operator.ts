@@ -6,7 +6,7 @@ import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
 import { describeReplica } from '../run-result.ts';
 import { type NetworkWithDNS, NOWHERE } from './dns.ts';
-import type { Neighbour } from './neighbour.ts';
+import type { Neighbor } from './neighbor.ts';
 import { type Host, type Manifest, type Service, storedClusterID } from './service.ts';
 import type { ServiceMonitor } from './service-monitor.ts';
 
@@ -22,7 +22,7 @@ export interface Site {
   readonly monitor: ServiceMonitor;
   readonly network: NetworkWithDNS;
   /** The other service, if there is one. */
-  readonly neighbour: Neighbour | null;
+  readonly neighbor: Neighbor | null;
   /** True if replicas find each other by gossip, and get an address at each start. */
   readonly usesGossip: boolean;
   /** Probability that DNS is temporarily stale after a start. */
@@ -229,20 +229,20 @@ export class Operator {
 
   /**
    * Temporarily makes DNS stale in both directions between a starting host and its peers: names
-   * resolve to nothing or to the wrong replica. The neighbouring service may mistake the host for a
+   * resolve to nothing or to the wrong replica. The neighboring service may mistake the host for a
    * lost member.
    */
   #injectStaleDNS(host: Host): void {
     const { network, service, usesGossip } = this.site;
-    const neighbour = this.site.neighbour?.service;
-    const foreignAddresses = neighbour?.hosts.map(({ address }) => address) ?? [];
+    const neighbor = this.site.neighbor?.service;
+    const foreignAddresses = neighbor?.hosts.map(({ address }) => address) ?? [];
     const forMs = (): number => randomInteger(this.random, 0, MAX_STALE_MS);
-    if (this.chance(0.3)) this.site.neighbour?.giveAddressTo(host);
+    if (this.chance(0.3)) this.site.neighbor?.giveAddressTo(host);
     if (usesGossip) service.sockets.registerAfterDelay(host.address, MAX_STALE_MS);
     const others = this.hosts.filter((other) => other !== host);
     const own = others.map(({ address }) => address);
     const wrong = (intended: Host): ServerAddress => {
-      const twin = neighbour?.hosts.find(({ id }) => id === intended.id)?.address;
+      const twin = neighbor?.hosts.find(({ id }) => id === intended.id)?.address;
       if (twin !== undefined && this.chance(0.6)) return twin;
       return oneOf(this.random, [NOWHERE, NOWHERE, ...own, ...foreignAddresses]) ?? NOWHERE;
     };

@@ -128,7 +128,7 @@ async function grow(operator: Operator): Promise<void> {
   }
   const peers = IDS.slice(0, hosts.length + 2);
   const fresh = peers.slice(hosts.length);
-  const mayJoin = site.neighbour?.hasSameName !== true && operator.chance(0.3);
+  const mayJoin = site.neighbor?.hasSameName !== true && operator.chance(0.3);
   if (mayJoin && (await growByJoin(operator, fresh))) return;
   await rollingRestart(operator, { peers });
   for (const id of fresh) await operator.untilReady([operator.add(id, { peers })]);

@@ -14,7 +14,7 @@ import { drawReplicaLimits } from '../small-limits.ts';
 import { followAdvice } from './advice.ts';
 import { DISASTERS } from './disasters.ts';
 import { NetworkWithDNS } from './dns.ts';
-import { Neighbour } from './neighbour.ts';
+import { Neighbor } from './neighbor.ts';
 import { Operator } from './operator.ts';
 import { disableBootstrap, IDS, PROCEDURES, startAll } from './procedures.ts';
 import { runRandomSteps } from './random-steps.ts';
@@ -43,7 +43,7 @@ class PlatformRun {
   readonly #world: TracedWorld & { readonly network: NetworkWithDNS };
   readonly #random: Random;
   readonly #service: Service;
-  readonly #neighbour: Neighbour | null;
+  readonly #neighbor: Neighbor | null;
   readonly #monitor: ServiceMonitor;
   readonly #operator: Operator;
   readonly #injector: FaultInjector;
@@ -71,7 +71,7 @@ class PlatformRun {
     this.#hasFaults = random.next() < 0.6;
     this.#bootstrapsOnce = plain.randomFor('bootstrap').next() < BOOTSTRAP_ONCE_FRACTION;
     this.#service = new Service('orders', this.#world, drawReplicaLimits(seed));
-    this.#neighbour = random.next() < 0.3 ? new Neighbour(this.#service, network, IDS) : null;
+    this.#neighbor = random.next() < 0.3 ? new Neighbor(this.#service, network, IDS) : null;
     this.#monitor = new ServiceMonitor(this.#service, (rule, text) =>
       plain.checker.violated(rule, text),
     );
@@ -79,7 +79,7 @@ class PlatformRun {
       service: this.#service,
       monitor: this.#monitor,
       network,
-      neighbour: this.#neighbour,
+      neighbor: this.#neighbor,
       usesGossip: random.next() < 0.35,
       staleDNSProbability: oneOf(random, [0, 0.3, 0.8]),
       count: (what) => this.#count(what),
@@ -105,7 +105,7 @@ class PlatformRun {
 
   async #startAll(): Promise<void> {
     const operator = this.#operator;
-    if (this.#followsProcedures || operator.chance(0.3)) this.#neighbour?.start();
+    if (this.#followsProcedures || operator.chance(0.3)) this.#neighbor?.start();
     this.#injector.start();
     const sizes = operator.site.usesGossip
       ? ([3, 3, 3, 5] as const)
@@ -215,8 +215,7 @@ class PlatformRun {
 
   async #until(isDone: () => boolean, ms: number): Promise<boolean> {
     const { cluster } = this.#service;
-    const stepped = (process: SimProcess): void =>
-      this.#neighbour?.service.cluster.stepped(process);
+    const stepped = (process: SimProcess): void => this.#neighbor?.service.cluster.stepped(process);
     const hasHappened = await cluster.until(isDone, ms, stepped);
     if (this.#world.checker.violation === null) return hasHappened;
     for (const host of cluster.nodes) this.#world.write?.('--', describeReplica(host));

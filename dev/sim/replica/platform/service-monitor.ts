@@ -8,7 +8,7 @@ import { commandsOf, type Host, type Service, storedClusterID } from './service.
 /** The client's polling interval, and its timeout before trying another replica. */
 const POLL_INTERVAL_MS = 100;
 const ATTEMPT_TIMEOUT_MS = 1000;
-/** The delay between an acknowledgement and the next write. */
+/** The delay between an acknowledgment and the next write. */
 const PAUSE_MS = 400;
 /**
  * Maximum write outage while a majority has its data. Faults and stale DNS records clear much

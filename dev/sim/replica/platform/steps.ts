@@ -93,11 +93,11 @@ function peersOf(fleet: Fleet): string[] {
 
 function grow(fleet: Fleet): void {
   const { operator, all } = fleet;
-  const { usesGossip, neighbour } = operator.site;
+  const { usesGossip, neighbor } = operator.site;
   if (all.length >= MAX_MACHINES) return;
   const id = operator.newID();
   if (usesGossip) fleet.start(fleet.provision(id, { expect: 0 }));
-  else if (neighbour?.hasSameName !== true && operator.chance(0.6)) {
+  else if (neighbor?.hasSameName !== true && operator.chance(0.6)) {
     fleet.start(fleet.provision(id, { join: all.map(({ address }) => address) }));
   } else {
     const host = fleet.provision(id, { peers: [] });
@@ -190,11 +190,11 @@ async function recoverOn(fleet: Fleet, host: Host): Promise<void> {
 /** Reassigns an address from one service to the other. */
 function recycleAddress(fleet: Fleet, host: Host): void {
   const { operator } = fleet;
-  const { neighbour } = operator.site;
-  if (operator.chance(0.3)) neighbour?.giveAddressTo(host);
-  else if (neighbour !== null) {
+  const { neighbor } = operator.site;
+  if (operator.chance(0.3)) neighbor?.giveAddressTo(host);
+  else if (neighbor !== null) {
     fleet.stop(host);
-    neighbour.takeAddressOf(host);
+    neighbor.takeAddressOf(host);
   }
 }
 

@@ -49,7 +49,7 @@ confirm() {
   if $is_confirmed; then return; fi
   [[ -t 0 ]] || fail 'there is no terminal to confirm on: pass --yes as the first argument'
   read -rp "Type the release name to continue ($RELEASE in $KUBE_CONTEXT/$NAMESPACE): " reply
-  [[ $reply == "$RELEASE" ]] || fail 'cancelled'
+  [[ $reply == "$RELEASE" ]] || fail 'canceled'
 }
 
 # wait_for DESCRIPTION COMMAND...: retries COMMAND, and shows its output when that changes.

@@ -127,7 +127,7 @@ cancel_procedure() {
   set_control "maintenance=${maintenance#all }"
   switch_pods 'the pods to leave maintenance mode'
   set_control procedure= phase=
-  log 'Cancelled. The replicas are starting with their previous data.'
+  log 'Canceled. The replicas are starting with their previous data.'
 }
 
 refuse() {

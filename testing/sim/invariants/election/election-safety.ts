@@ -7,7 +7,7 @@ export const electionSafety: Invariant = {
     'Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", Figure 3; §5.2',
   watch(_facts, violated) {
     return {
-      rivalled(node, term, leader) {
+      rivaled(node, term, leader) {
         violated(`${node.id} and ${leader} are both leaders of term ${term}`);
       },
     };

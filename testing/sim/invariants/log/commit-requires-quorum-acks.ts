@@ -5,7 +5,7 @@ import { hasMajority, reachedByMajority } from '../../checker/reference-rules.ts
 import { decidesAlone } from '../../checker/sole-voter.ts';
 
 /**
- * A leader commits only entries that a majority acknowledged in its own term. Acknowledgements to
+ * A leader commits only entries that a majority acknowledged in its own term. Acknowledgments to
  * earlier leaders do not count, even if the entries are still on disk. The majority is defined by
  * the latest configuration in the leader's log, committed or not. The one exception is a sole
  * voter, which needs only its own durable copy up to the entry that adds a second voter.

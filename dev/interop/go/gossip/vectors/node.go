@@ -51,7 +51,7 @@ type network struct {
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	sent    chan []byte
-	dialled chan *conn
+	dialed chan *conn
 }
 
 func (n *network) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
@@ -65,7 +65,7 @@ func (n *network) WriteTo(b []byte, _ string) (time.Time, error) {
 
 func (n *network) DialTimeout(string, time.Duration) (net.Conn, error) {
 	c := newConn(nil)
-	n.dialled <- c
+	n.dialed <- c
 	return c, nil
 }
 
@@ -95,7 +95,7 @@ func start(configure func(*memberlist.Config)) *node {
 		packets: make(chan *memberlist.Packet),
 		streams: make(chan net.Conn),
 		sent:    make(chan []byte, 1000),
-		dialled: make(chan *conn, 1000),
+		dialed: make(chan *conn, 1000),
 	}
 	config := memberlist.DefaultLANConfig()
 	config.Name = "go-1"

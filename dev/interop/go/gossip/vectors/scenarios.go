@@ -77,7 +77,7 @@ func probe() []vector {
 		}
 		direct := split(<-n.network.sent)[0]
 		indirect := split(<-n.network.sent)[0]
-		stream := (<-n.network.dialled).written()
+		stream := (<-n.network.dialed).written()
 		must(n.Shutdown())
 		// Probe order is random, and the first probes may precede the members' arrival.
 		isFirst := indirect[0] == indirectPingMsg && describe(direct, false).Fields["SeqNo"] == int64(1)
@@ -102,7 +102,7 @@ func streams() []vector {
 	for _, size := range []int{0, 5, 200} {
 		go n.SendReliable(&memberlist.Node{Name: "b"}, bytes.Repeat([]byte{7}, size))
 		name := fmt.Sprintf("user message of %d bytes", size)
-		all = append(all, plainStream(name, "request", (<-n.network.dialled).written()))
+		all = append(all, plainStream(name, "request", (<-n.network.dialed).written()))
 	}
 	return append(all, pushPulls()...)
 }
@@ -118,7 +118,7 @@ func pushPulls() []vector {
 		n.rebroadcast(aliveMsg, aliveFields("zone", 300))
 		n.rebroadcast(deadMsg, fields{"Incarnation": 300, "Node": "zone", "From": "zone"})
 		go n.Join([]string{"127.0.0.1:1"})
-		request := (<-n.network.dialled).written()
+		request := (<-n.network.dialed).written()
 		answer := n.respond(encode(pushPullMsg, fields{"Nodes": 0, "UserStateLen": 0, "Join": false}))
 		must(n.Shutdown())
 		at := func(name string) int { return bytes.Index(request, []byte(name)) }
@@ -169,7 +169,7 @@ func wrap(v vector, protocol uint8, text []byte) []vector {
 	packet.Via, packet.Hex = "packet", hex.EncodeToString(<-n.network.sent)
 	packet.Messages = []message{describe(append([]byte{userMsg}, text...), false)}
 	go n.SendReliable(peer, text)
-	stream.Via, stream.Hex = "request", hex.EncodeToString((<-n.network.dialled).written())
+	stream.Via, stream.Hex = "request", hex.EncodeToString((<-n.network.dialed).written())
 	body := append(encode(userMsg, fields{"UserMsgLen": len(text)}), text...)
 	stream.Messages = []message{describe(body, true)}
 	return []vector{packet, stream}

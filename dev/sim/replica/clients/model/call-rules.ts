@@ -77,7 +77,7 @@ export function* closeWaits({ incarnations, attempts, stableAt }: History): Iter
     );
     for (const job of jobs) {
       const askedAt = job.kind === 'once' ? awakeFrom(incarnation, closeLimitAt) : closingAt;
-      if (Math.min(job.signalledAt, job.endedAt, incarnation.endedAt) > askedAt + 1) {
+      if (Math.min(job.signaledAt, job.endedAt, incarnation.endedAt) > askedAt + 1) {
         yield `close() did not abort the signal of ${describe(job)}`;
       }
       if (job.startedAt > closingAt && !job.skipsIfInterrupted)

@@ -117,7 +117,7 @@ export interface Step {
   readonly command: string | null;
   /** The version under which the journal has applied its last command; 0 before the first. */
   readonly version: number;
-  /** The map afterwards. */
+  /** The map afterward. */
   readonly entries: readonly Entry[];
 }
 
@@ -172,7 +172,7 @@ export interface LockAttempt extends Call {
   startedAt: number;
   token: number;
   /** When the lock's signal was aborted. */
-  signalledAt: number;
+  signaledAt: number;
   /** The longest period in which the replica applied nothing and the signal was not aborted. */
   silenceMs: number;
   endedAt: number;

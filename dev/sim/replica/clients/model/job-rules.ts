@@ -38,7 +38,7 @@ function recordersFor({ attempts }: History, attempt: LockAttempt): LockAttempt[
     if (other.skipsIfInterrupted) {
       return other.calledAt < attempt.settledAt && (hasStarted(other) || other.outcome !== 'ok');
     }
-    return other.endedAt < Math.min(other.signalledAt, attempt.settledAt) && !other.hasThrown;
+    return other.endedAt < Math.min(other.signaledAt, attempt.settledAt) && !other.hasThrown;
   });
 }
 

@@ -70,10 +70,10 @@ export function isLeaseSafe(
  * its TTL beyond the last time the process was running and considered it valid.
  */
 export function heldUntil(history: History, attempt: LockAttempt): number {
-  const { incarnation, startedAt, signalledAt, endedAt, ttlMs } = attempt;
+  const { incarnation, startedAt, signaledAt, endedAt, ttlMs } = attempt;
   const renewedUntil = Math.min(endedAt, incarnation.closeLimitAt, incarnation.endedAt);
   const isSafe = isLeaseSafe(history, attempt, startedAt, renewedUntil);
-  const sureAt = isSafe ? renewedUntil : Math.min(signalledAt, incarnation.endedAt);
+  const sureAt = isSafe ? renewedUntil : Math.min(signaledAt, incarnation.endedAt);
   return Math.min(endedAt, awakeUntil(incarnation, sureAt) + ttlMs / 3 - 1);
 }
 

@@ -12,18 +12,18 @@ export const LOCK_CASES = [
   }),
   breaks('exclusion', 'a signal is aborted late in an unpaused process', (h, isBad) => {
     if (!isBad) h.a.pauses.push({ fromAt: 100, untilAt: 2000 });
-    h.attempt(10, 20, 2100, { signalledAt: 2000 });
+    h.attempt(10, 20, 2100, { signaledAt: 2000 });
     h.attempt(30, 1500, 1600, { incarnation: h.b });
   }),
   breaks('exclusion', 'close() lets a lock expire while its job runs', (h, isBad) => {
     const closeLimitAt = isBad ? 20_000 : 11_100;
     Object.assign(h.a, { closingAt: 11_000, closeLimitAt, closedAt: 13_010, endedAt: 13_020 });
-    h.attempt(10_500, 10_510, 13_000, { signalledAt: 11_000.5 });
+    h.attempt(10_500, 10_510, 13_000, { signaledAt: 11_000.5 });
     h.attempt(10_600, 12_500, 12_600, { incarnation: h.b });
   }),
   breaks('lock-is-kept', 'a signal is aborted without a fault', (h, isBad) => {
     const at = isBad ? 11_000 : 1000;
-    h.attempt(at, at + 10, at + 900, { signalledAt: at + 800 });
+    h.attempt(at, at + 10, at + 900, { signaledAt: at + 800 });
   }),
   breaks('signal-in-time', 'a signal is not aborted after missed renewals', (h, isBad) => {
     h.attempt(10, 20, 900, { silenceMs: isBad ? 700 : 600 });
@@ -102,7 +102,7 @@ export const LOCK_CASES = [
     h.attempt(10, 20, 30, { hasThrown: true, outcome: isBad ? 'ok' : 'ERR_JOB' });
   }),
   breaks('once-is-done', 'an interrupted job counts as done', (h, isBad) => {
-    const lost = { signalledAt: isBad ? 800 : NEVER, outcome: 'ERR_OUTCOME_UNKNOWN' };
+    const lost = { signaledAt: isBad ? 800 : NEVER, outcome: 'ERR_OUTCOME_UNKNOWN' };
     h.attempt(10, 20, 900, { ...once, ...lost });
     h.attempt(30, NEVER, NEVER, { ...once, incarnation: h.b, settledAt: 1000 });
   }),
@@ -121,7 +121,7 @@ export const LOCK_CASES = [
   }),
   breaks('close-waits', 'close() does not wait for a job', (h, isBad) => {
     Object.assign(h.a, { closingAt: 50, closeLimitAt: 1050, closedAt: isBad ? 60 : 110 });
-    h.attempt(10, 20, 100, { signalledAt: 50.5 });
+    h.attempt(10, 20, 100, { signaledAt: 50.5 });
   }),
   breaks('close-waits', 'close() does not abort a signal', (h, isBad) => {
     Object.assign(h.a, { closingAt: 50, closeLimitAt: 1050, closedAt: 110 });

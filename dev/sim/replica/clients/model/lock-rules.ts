@@ -48,14 +48,13 @@ export function* tokensIncrease(history: History): Iterable<string> {
 
 export function* lockIsKept(history: History): Iterable<string> {
   for (const attempt of history.attempts) {
-    const { incarnation, kind, startedAt, signalledAt, endedAt } = attempt;
+    const { incarnation, kind, startedAt, signaledAt, endedAt } = attempt;
     const allowedAt = Math.min(
       endedAt,
       kind === 'once' ? incarnation.closeLimitAt - 1 : incarnation.closingAt,
     );
-    if (signalledAt >= allowedAt || !isLeaseSafe(history, attempt, startedAt, signalledAt))
-      continue;
-    yield `the signal of ${describe(attempt)} was aborted at ${ms(signalledAt)} without a reason`;
+    if (signaledAt >= allowedAt || !isLeaseSafe(history, attempt, startedAt, signaledAt)) continue;
+    yield `the signal of ${describe(attempt)} was aborted at ${ms(signaledAt)} without a reason`;
   }
 }
 

@@ -108,7 +108,7 @@ export class SyntheticHistory extends History {
       isRepeat: false,
       startedAt,
       token: startedAt,
-      signalledAt: NEVER,
+      signaledAt: NEVER,
       silenceMs: 0,
       endedAt,
       hasThrown: false,

@@ -17,7 +17,7 @@ import { Workload } from './clients/workload.ts';
  * under test, but different addresses, different data and much higher terms. When addresses get
  * mixed up, each cluster must treat the other's servers as unresponsive.
  */
-export class Neighbours {
+export class Neighbors {
   readonly cluster: SupervisedCluster;
   readonly #checker: InvariantChecker;
   readonly #workload: Workload;
@@ -32,17 +32,17 @@ export class Neighbours {
       ...world,
       site: 'far',
       checker: this.#checker,
-      profile: { ...profile, nodes: profile.neighbours, segmentBytes: 0 },
+      profile: { ...profile, nodes: profile.neighbors, segmentBytes: 0 },
       randomFor: (purpose) => randomFor(`far ${purpose}`),
       write: null,
     });
-    this.#workload = new Workload(this.cluster, randomFor('workload of neighbours'));
+    this.#workload = new Workload(this.cluster, randomFor('workload of neighbors'));
     network.watchers.set('far', this.#checker);
   }
 
   /** Starts every node. */
   start(): void {
-    if (!this.cluster.world.profile.neighboursAreNew) this.#seedDisks();
+    if (!this.cluster.world.profile.neighborsAreNew) this.#seedDisks();
     this.cluster.start();
     this.#workload.start();
   }

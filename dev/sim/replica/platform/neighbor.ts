@@ -10,7 +10,7 @@ import { ServiceMonitor } from './service-monitor.ts';
 const MAX_ADDRESS_REUSE_MS = 6000;
 
 /** A second service with its own client, and either a different name or different server IDs. */
-export class Neighbour {
+export class Neighbor {
   readonly service: Service;
   readonly #mainService: Service;
   readonly #network: NetworkWithDNS;
@@ -30,7 +30,7 @@ export class Neighbour {
     };
     this.#mainService = own;
     this.#network = network;
-    this.#random = randomFor('neighbour');
+    this.#random = randomFor('neighbor');
     const name = oneOf(this.#random, [own.name, 'billing']);
     const ids = name === own.name ? ['x', 'y', 'z'] : ownIDs;
     this.#peers = ids.slice(0, oneOf(this.#random, [1, 2, 3, 3]));
