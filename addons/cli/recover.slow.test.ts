@@ -144,6 +144,7 @@ describe('quorate recover', () => {
     for (const { fsm } of [a, b, c]) await expect.poll(() => fsm.applied, SOON).toContain('kept');
     const oldID = a.raft.clusterID();
     expect(await run('a', ['--yes'])).toMatch(/^1: refused: .*do: stop the server first/s);
+    expect(await run('a', ['--cancel'])).toMatch(/^1: refused: .*too late to cancel/s);
     await a.stop();
     expect(await run('a', ['--yes'])).toMatch(/^1: .*refused: .*start this server normally/s);
     expect(await dryRun('a')).toBe(1);
@@ -160,14 +161,15 @@ describe('quorate recover', () => {
     );
     expect(await run('a', [], 'b')).toMatch(/^1: .*expected b c, got "b"/s);
     expect(await run('a', ['--cancel'])).toMatch(/^1: refused: no recovery is pending/);
-    expect(await run('a', ['--yes'])).toMatch(/^0: /);
+    expect(await run('a', ['--yes', '--accept-data-loss', 'x'])).toMatch(/^1: .*from cluster x/);
+    expect(await run('a', ['--yes'])).toMatch(/^0: .*will be lost.*split brain/s);
     expect(await dryRun('a', '--cancel')).toEqual({ code: 0, isPending: true, otherMembers: null });
     expect(await run('a', ['--cancel'])).toMatch(/^0: /);
     const unchanged = await startNode('a');
     expect(unchanged.raft.clusterID()).toBe(oldID);
     await unchanged.stop();
     const steps = new RegExp(
-      `^0: .*OLD data again.*1\\. start this server.*reset DIR --accept-data-loss ${oldID}".*without bootstrapCluster`,
+      `^0: .*their OLD data.*1\\. start this server.*reset DIR --accept-data-loss ${oldID}".*without bootstrapCluster`,
       's',
     );
     expect(await run('a', [], 'c, b')).toMatch(steps);

@@ -64,17 +64,17 @@ const WITH_DATABASE = [
   'do: keep the database of this server; the others get new ones after their reset',
 ];
 
-const ADD_NODES = `add each of the other servers with "${QUORATE} members add"`;
+const ADD_NODES = `add each of the other servers with "${QUORATE} members add ADDRESS ID NEW-ADDRESS"`;
 
 /** Passing the old cluster ID makes `reset` reject a server that has joined the new cluster. */
 function nextSteps(oldID: string, isReplica: boolean): Advice {
   const reset = `${QUORATE} reset DIR${oldID === '' ? '' : ` --accept-data-loss ${oldID}`}`;
   const configureReplicas = [
-    'give this replica peers or discover.expect',
+    'check that this replica has the option peers or discover.expect',
     'set bootstrap: false on all replicas',
     'restart any empty replica that is running without that setting, because it could bootstrap a second cluster',
   ];
-  return procedure('never start another server on its OLD data again. To complete the recovery', [
+  return procedure('never start the other servers on their OLD data. To complete the recovery', [
     ...(isReplica ? configureReplicas : []),
     'start this server',
     `continue only when "${QUORATE} status ADDRESS" shows this server as the leader, and your data is there`,
@@ -145,9 +145,6 @@ function checkSnapshotFault(
   if (loss && hasDatabase) throw refusal(`${reason}, and a database cannot be rolled back`, advice);
   const name = clusterID || 'unknown';
   if (acceptDataLoss === name) return;
-  if (acceptDataLoss !== undefined) {
-    throw refusal(`expected data from cluster ${acceptDataLoss}, got data from ${name}`);
-  }
   const flag = `add --accept-data-loss ${name}`;
   throw refusal(
     reason,
@@ -181,10 +178,10 @@ async function checkFormerMembers(
     isReachable: responded.includes(member.id),
   }));
   const unreachable = found.filter((one) => !one.isReachable).map((one) => one.id);
-  if (flags.yes || unreachable.length === 0) return found;
+  if (unreachable.length === 0) return found;
   terminal.print('Unreachable servers may have newer writes, which will be lost.');
   terminal.print('If they are still running, two clusters will accept writes (split brain).');
-  if (!flags.dryRun) await confirm(terminal, unreachable);
+  if (!flags.yes && !flags.dryRun) await confirm(terminal, unreachable);
   return found;
 }
 
@@ -197,6 +194,10 @@ async function request(
 ): Promise<OtherMember[] | null> {
   const { id, lastIndex, lastTerm, writtenMs, members, loss } = survivor;
   const hasDatabase = (await readRecord(stores.stable, DATABASES_RECORD)).length > 0;
+  const name = survivor.clusterID || 'unknown';
+  if (flags.acceptDataLoss !== undefined && flags.acceptDataLoss !== name) {
+    throw refusal(`expected data from cluster ${flags.acceptDataLoss}, got data from ${name}`);
+  }
   if (hasSnapshotFault) checkSnapshotFault(survivor, hasDatabase, flags);
   if (members.length === 0) throw refusal('this server has no cluster data');
   const time = writtenMs > 0 ? new Date(writtenMs).toISOString() : 'an unknown time';

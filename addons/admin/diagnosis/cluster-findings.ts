@@ -67,10 +67,10 @@ function recoveryAdvice({ servers, clusterID }: ClusterView): Advice[] {
         ...others.map((other) => `run ${addMemberInvocation(address, other)}`),
       ];
   const unobserved = others.filter(isUnobserved);
-  const check = `check ${namesOf(unobserved)} first: an unreachable server may be running with a newer log`;
+  const check = `check ${namesOf(unobserved)} first, and do not continue if an unreachable server is still running: it may have a newer log`;
   return [
     procedure(
-      `ONLY if they are permanently lost, recover from ${id}, which has the newest log of the ` +
+      `ONLY if the missing servers are permanently lost, recover from ${id}, which has the newest log of the ` +
         `reachable servers. Writes after entry ${humanizeCount(newest.lastIndex)} will be lost`,
       [
         'read docs/operations/disaster-recovery.md#recovering-from-quorum-loss',

@@ -30,7 +30,7 @@ export interface StoppedServer {
 
 function applyAdvice(id: string, name: string, entry: string): Advice[] {
   const setting = entry === '' ? '[the text after entry= in the log]' : `['${entry}']`;
-  const batch = 'to find the entry in the batch, start one server with `maxAppendEntries: 1`';
+  const batch = 'to find the entry in the batch, start one server once with `maxAppendEntries: 1`';
   return [
     step(
       `if any server has ever applied this entry (the others still accept writes, or only a new release fails): ` +

@@ -61,7 +61,7 @@ function slowApply(status: NodeStatus): Problem | null {
       isSlow
         ? `make ${code} faster on ${id}, or reduce the write rate; it will then catch up`
         : procedure(
-            `${code} must return, and never wait for a write`,
+            `${code} must return, and never wait for a write. To unblock ${id}`,
             [`read the log of ${id}`, 'fix the code', `restart ${id}`],
             ['inspect'],
             [id],
@@ -124,7 +124,10 @@ function expiringCertificate(status: NodeStatus, timeMs: number): Problem | null
     cause: `${id}'s certificate, CA or CRL ${expiryMs > timeMs ? 'expires' : 'expired'} on ${day}.`,
     // A long-lived CA can be due for renewal while a short-lived certificate expires first.
     advice: [
-      `renew the one that ${id}'s log warns about; then call ${load}, or restart ${id} while all other servers are running`,
+      procedure(`renew the one that ${id}'s log warns about`, [
+        `install its replacement on ${id}`,
+        `call ${load}, or restart ${id} while all other servers are running`,
+      ]),
     ],
   };
 }

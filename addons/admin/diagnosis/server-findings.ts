@@ -152,8 +152,9 @@ function addressTaken(cluster: ClusterView, server: ServerView): Problem {
     code: 'address-taken',
     cause: `${id} is not at ${address}: ${idIn(response)} of cluster ${name} responds there.`,
     advice: [
-      step(
-        `leave that server as it is; check DNS and the ports, and start ${id} with its data`,
+      procedure(
+        `leave that server as it is. To bring ${id} back`,
+        ['check DNS and the ports', `start ${id} with its data`],
         ['check-links', 'start-with-data'],
         [id],
       ),

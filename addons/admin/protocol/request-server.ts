@@ -1,4 +1,3 @@
-import { unknownVersion } from '../../../internal/checks.ts';
 import { rateLimitLogs } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -200,8 +199,8 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     if (this.#hasReadVersion || chunk.length === 0) return chunk;
     this.#hasReadVersion = true;
     if (chunk[0] === PROTOCOL_VERSION) return chunk.subarray(1);
-    const format = 'the request protocol';
-    throw unknownVersion('ERR_MALFORMED_MESSAGE', format, PROTOCOL_VERSION, chunk[0]);
+    const text = `expected version ${PROTOCOL_VERSION} of the request protocol, got ${chunk[0]}`;
+    throw new RaftError('ERR_MALFORMED_MESSAGE', `${text}: the caller runs another release`);
   }
 
   async #respond({ id, kind, body, sizeBytes, rejection }: ReceivedFrame): Promise<void> {

@@ -89,25 +89,25 @@ function noLeader({ clusterID }: Owner, responses: StatusByAddress): RaftError {
     if (one.clusterID === clusterID) return `${one.id} is not the leader`;
     return `${one.id} is in ${one.clusterID === '' ? 'no cluster' : `cluster ${one.clusterID}`}`;
   });
-  const advice = [
-    'if this is the only voter, follow docs/operations/disaster-recovery.md#the-only-voter-is-corrupt',
-    `if a majority has lost its data, do not reset this server. Use "${QUORATE} recover" or "${QUORATE} restore" instead`,
-    procedure('otherwise', ['start all other servers', 'try the reset again']),
-  ];
   const acceptDataLoss = `add --accept-data-loss ${clusterID}`;
+  const isReplaced =
+    other === undefined
+      ? 'this data is from BEFORE a recovery or restore, or you are about to restore a backup'
+      : `${other.id} was recovered or restored`;
+  // The first case must come first: servers restarted with old data would revive the old cluster.
+  const advice = [
+    `if ${isReplaced}, do not start any server with old data. Only in that case, ${acceptDataLoss}`,
+    'if this is the only voter, follow docs/operations/disaster-recovery.md#the-only-voter-is-corrupt',
+    `if a majority has lost its data, do not reset this server yet. See docs/operations/disaster-recovery.md#recovering-from-quorum-loss for "${QUORATE} recover"`,
+    procedure('otherwise', [
+      'start all other servers',
+      'try the reset again, with the --tls flags if the cluster uses TLS',
+    ]),
+  ];
   return new ResetRejectedError(
     `no leader of cluster ${clusterID} confirms that a majority has the data without this ` +
       `server (${details.join('; ') || 'the data lists no members: pass --address'})`,
-    // Servers restarted with their old data would revive the old cluster.
-    other === undefined
-      ? [
-          ...advice,
-          `only if this data is from BEFORE a recovery or restore, or you can afford to lose it, ${acceptDataLoss}`,
-        ]
-      : [
-          `if ${other.id} was recovered or restored, do not start any server with old data. Skip the advice below, and ${acceptDataLoss}`,
-          ...advice,
-        ],
+    advice,
     clusterID,
   );
 }

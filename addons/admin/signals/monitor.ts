@@ -19,7 +19,7 @@ const POLL_INTERVAL_MS = 250;
 /** A timer delay this long indicates a stall that can cost a leader its lease. */
 const BLOCKED_MS = 500;
 /** The start of the warning about a blocked event loop. */
-export const EVENT_LOOP_BLOCKED = 'the event loop was blocked';
+const EVENT_LOOP_BLOCKED = 'the event loop was blocked';
 const BLOCKED_LINES_PER_MINUTE = 5;
 
 const watched = new WeakSet<Raft>();

@@ -41,13 +41,13 @@ export function remedyAdvice(remedy: Remedy, isReplica: boolean): Advice[] {
       ? ['Start this replica. It joins automatically.']
       : [
           'Start this server. On a Raft node, do not call bootstrapCluster.',
-          'Raft nodes only: add the server with addVoter.',
+          `Raft nodes only: add the server with addVoter or "${QUORATE} members add".`,
         ]),
   ]);
   const details: Record<Remedy, Advice[]> = {
     'replace-node': [
       'If this is the only voter, follow docs/operations/disaster-recovery.md#the-only-voter-is-corrupt.',
-      `If a majority has lost its data, use "${QUORATE} recover" or "${QUORATE} restore".`,
+      `If a majority has lost its data, run "${QUORATE} recover DIR" on a server with intact data. If there is none, follow docs/operations/disaster-recovery.md#all-data-is-gone.`,
       replace,
     ],
     'drop-snapshot': [

@@ -24,15 +24,18 @@ import { formatOrigin, type InspectedBackup, inspect } from './inspect.ts';
 import { isStream, withProgress } from './pipes.ts';
 
 const POLL_MS = 250;
-const STEPS_FOR_REPLICAS = `These are replicas: restoring them creates a new cluster.
+
+function stepsForReplicas(clusterID: string): string {
+  return `These are replicas: restoring them creates a new cluster.
 do: 1. check the backup, and continue only if this succeeds: ${QUORATE} inspect FILE
     2. save the current state: ${QUORATE} backup ADDRESS OTHER-FILE
     3. stop every replica
     4. set bootstrap: false on every replica
-    5. run "${QUORATE} reset DIR" for each (it prints any flags you need)
+    5. on each of them, run: ${QUORATE} reset DIR --accept-data-loss ${clusterID || 'CLUSTER-ID'}
     6. on one of them, run: ${QUORATE} restore FILE DIR
     7. start all of them
     8. wait until "${QUORATE} status ADDRESS" reports HEALTHY`;
+}
 
 /** Flags for restoring into a running cluster. */
 export interface RestoreFlags {
@@ -48,7 +51,7 @@ function restoreRejected(reason: string, exit: Exit = Exit.Problem): Failure {
 
 async function findLeader(connection: Connection, address: string): Promise<IdentifiedServer> {
   const server = await identifyServer(connection, { id: '', address });
-  if (server.status.isReplica) throw restoreRejected(STEPS_FOR_REPLICAS);
+  if (server.status.isReplica) throw restoreRejected(stepsForReplicas(server.status.clusterID));
   const leader = await resolveLeader(
     connection,
     server,

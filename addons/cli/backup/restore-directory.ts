@@ -1,9 +1,16 @@
 import { printable, QUORATE } from '../../../internal/text.ts';
 import { hasCode } from '../../../raft/internal.ts';
 import { readArchiveFile } from '../../admin/archive/archive-file.ts';
+import { labelAdvice, procedure } from '../../admin/diagnosis/advice.ts';
 import { restoreReplica } from '../../replica/backup/restore-replica.ts';
 import { refusal } from '../terminal/exit.ts';
 import { inspect } from './inspect.ts';
+
+const NEXT_STEPS = procedure('to complete the restore', [
+  'reset any other replica that has old data',
+  'start all replicas',
+  `wait until "${QUORATE} status ADDRESS" reports HEALTHY`,
+]);
 
 /**
  * Verifies a replica backup and stages it in the empty `directory` for the next start. Throws a
@@ -36,6 +43,7 @@ export async function restoreDirectory(
     ...(info.isStale === true
       ? ['the backup is STALE: earlier writes and jobs may be affected too']
       : []),
-    `ok: restored into ${directory}; reset any other replica that has old data, then start all replicas`,
+    `ok: restored into ${directory}`,
+    labelAdvice(NEXT_STEPS),
   ];
 }

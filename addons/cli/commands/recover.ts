@@ -21,7 +21,9 @@ export function addRecover({ command, terminal }: Program): void {
       const messages = flags.json ? { ...terminal, print: terminal.note } : terminal;
       const report = await recover(directory, flags, messages).catch((error: unknown) => {
         if (!hasCode(error, 'ERR_STORE_LOCKED')) throw error;
-        throw refusal(asError(error).message, 'stop the server first');
+        const tooLate =
+          'if the server has started, it is too late to cancel: do not stop it for this';
+        throw refusal(asError(error).message, flags.cancel ? tooLate : 'stop the server first');
       });
       if (flags.json) terminal.print(formatJSON(report), 'verbatim');
       else if (flags.dryRun) {
@@ -29,6 +31,6 @@ export function addRecover({ command, terminal }: Program): void {
           `ok: nothing was changed; ${report.isPending ? 'a' : 'no'} recovery is pending`,
         );
       }
-      await warnIfRootOwned(directory, terminal);
+      if (!flags.dryRun) await warnIfRootOwned(directory, terminal);
     });
 }

@@ -74,15 +74,11 @@ async function durableMachines(data: StoredData): Promise<string[]> {
   return [...(checkpoint?.positions?.keys() ?? [])].map((name) => name || 'the main one');
 }
 
-async function nextSteps(data: StoredData): Promise<Advice[]> {
-  const start = (await data.record(CLUSTER_NAME)) === '' ? START_ANY : [START_REPLICA];
+async function databaseSteps(data: StoredData): Promise<string[]> {
   const names = await durableMachines(data);
-  if (names.length === 0 && (await data.record(DATABASES_RECORD)).length === 0) return start;
+  if (names.length === 0 && (await data.record(DATABASES_RECORD)).length === 0) return [];
   const which = names.length === 0 ? '' : ` (${names.join(', ')})`;
-  return [
-    `create a new database for each durable state machine${which} that was not moved`,
-    ...start,
-  ];
+  return [`create a new database for each durable state machine${which} that was not moved`];
 }
 
 async function reset(directory: string, flags: ResetFlags, terminal: Terminal): Promise<void> {
@@ -92,7 +88,8 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
     if (await isMapBeingReset(directory, map)) continue;
     throw refusal(`--map ${map} is not a durableMap directory`);
   }
-  let steps = maps.length === 0 ? [OTHER_MAPS, ...START_ANY] : START_ANY;
+  let preparation = maps.length === 0 ? [OTHER_MAPS] : [];
+  let isReplica = false;
   // Resuming an interrupted reset skips the inspection, and that reset may have used --accept-data-loss.
   let deletion = DELETE_WHEN_CHECKED;
   const { reason, movedTo } = await Connection.use(flags, (connection) => {
@@ -110,7 +107,8 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
         isClosed: isBootstrapIncomplete,
       },
       async (data) => {
-        steps = await nextSteps(data);
+        preparation = await databaseSteps(data);
+        isReplica = (await data.record(CLUSTER_NAME)) !== '';
         if (acceptDataLoss === '') deletion = DELETE_WHEN_REPLICATED;
       },
     );
@@ -122,8 +120,12 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
       : error;
   });
   const moved = (await Promise.all(movedTo.map(describeMove))).flat();
-  if (moved.length > 0) steps = [MAKE_ROOM, ...steps, deletion];
-  if (acceptDataLoss !== '') steps = [RESTORE_FIRST, ...steps];
+  if (moved.length > 0) preparation.push(MAKE_ROOM);
+  const cleanup = moved.length > 0 ? [deletion] : [];
+  const steps: Advice[] = isReplica
+    ? [procedure('to bring this replica back', [...preparation, START_REPLICA, ...cleanup])]
+    : [...preparation, ...START_ANY, ...cleanup];
+  if (acceptDataLoss !== '') steps.unshift(RESTORE_FIRST);
   for (const line of [`ok: ${reason}`, ...moved]) terminal.print(printable(line));
   for (const step of steps) terminal.print(labelAdvice(step));
   await warnIfRootOwned(directory, terminal);

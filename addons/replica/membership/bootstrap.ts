@@ -152,7 +152,7 @@ function discoveryWaitReason(
       .sort()
       .join(', ');
     const remedy =
-      'if they are permanently lost, stop all replicas, including removed ones, then restore a backup or start a new cluster';
+      'if they are permanently lost: (1) stop all replicas, including removed ones; (2) restore a backup or start a new cluster';
     return waitReason(
       `no cluster member is responding, but gossip remembers ${names}: start them; ${remedy}`,
       'members-remembered',

@@ -124,7 +124,7 @@ it('warns about an expiring certificate until it is renewed', async () => {
     drill.flags.push(`--tls-${part}`, file);
   }
   const output = await drill.waitForStatus(/b's certificate, CA or CRL expires on \d{4}-\d\d-\d\d/);
-  expect(output).toContain("renew the one that b's log warns about; then call replica.setTLS()");
+  expect(output).toMatch(/renew the one that b's log warns about:.*2\. call replica\.setTLS\(\)/s);
   await drill.restart('b', { tls: await ca.member() });
   expect(await drill.lostKeys()).toEqual([]);
 });

@@ -15,7 +15,8 @@ ORIGIN_FILE=undo-origin
 # unpack POD
 unpack() {
   if [[ -z $origin ]]; then
-    quorate_stdin "$1" restore - "$DATA_DIR" <"$file" | sed '/^ok:/d'
+    # Hide the CLI's next steps, because this script performs them.
+    quorate_stdin "$1" restore - "$DATA_DIR" <"$file" | sed '/^ok:/,$d'
   else
     kubectl exec -i "$1" -c "$container" -- sh -ec "umask 077; mkdir $DATA_DIR
       tar -xzf - -C $DATA_DIR --exclude $ORIGIN_FILE; sync -f /data; $CLI verify $DATA_DIR" <"$file"
