@@ -401,7 +401,7 @@ export class ReplicaRunner {
       this.#node.duties = this.#startLeaderDuties(raft, process);
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
-      if (raft.leader() !== '') this.#onLeader(raft.leader());
+      if (raft.leader() !== '') this.#onLeader(raft.leaderWithID());
       void raft.stopped.then((error) => this.#stop(error));
       writeTicks(raft, this.#fsm, this.clock, closing);
       if (isDisklessWorker(this))
@@ -446,13 +446,13 @@ export class ReplicaRunner {
 
   #observe({ data }: Observation): undefined {
     if (data.kind !== 'LeaderObservation' || data.leaderAddr === '') return;
-    this.#onLeader(data.leaderAddr);
+    this.#onLeader({ id: data.leaderID, address: data.leaderAddr });
   }
 
-  #onLeader(address: ServerAddress): void {
+  #onLeader(leader: { readonly id: ServerID; readonly address: ServerAddress }): void {
     // This request precedes the session's commands, so its response arrives before any job runs.
-    if (address !== this.address) {
-      void this.jobs.adoptLeaderTime(() => this.#peerRequests.pendingJobTick());
+    if (leader.address !== this.address) {
+      void this.jobs.adoptLeaderTime(() => this.#peerRequests.pendingJobTick(leader));
     }
     this.#session.notify({ kind: 'resend' });
   }

@@ -165,8 +165,8 @@ export class PeerRequests {
   }
 
   /** Returns the leader's `Jobs.pendingTick`. */
-  async pendingJobTick(): Promise<Tick> {
-    return parseTick(await this.#send(this.#leader(), RequestKind.JobClock, [], READ_TIMEOUT_MS));
+  async pendingJobTick(leader: Member): Promise<Tick> {
+    return parseTick(await this.#send(leader, RequestKind.JobClock, [], READ_TIMEOUT_MS));
   }
 
   /** Closes all outgoing connections. */
