@@ -24,7 +24,7 @@ const SECTIONS = [
       "Three Raft nodes, with the writers in the leader's process. Each store is shown tuned and with its defaults.",
   },
   {
-    title: 'Linearizable reads',
+    title: 'Read throughput',
     ids: /^read\//,
     caption:
       'quorate calls `readIndex()`. Go calls `VerifyLeader`, and waits until it has applied the commit index.',
