@@ -72,8 +72,10 @@ export const DIFFERENCE_SCRIPTS = {
     isHeavy: true,
     async run(s) {
       await s.cluster(['a']);
+      await s.call('a', 'block', { name: 'stall' });
       const apply = s.call('a', 'apply', { data: 'stall' });
       const view = await s.view('a', ({ calls }) => calls.some((call) => call.includes('stall')));
+      await s.call('a', 'unblock', { name: 'stall' });
       return { respondsDuringApply: view.commands === 0, apply: await apply };
     },
     differences: {

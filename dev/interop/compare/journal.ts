@@ -14,7 +14,8 @@ import type { Faults } from './faults.ts';
 import { describeServers } from './library.ts';
 
 const MAX_RECORDED_CALLS = 50;
-const STALL_MS = 3000;
+/** A script cannot unblock its own thread, so the stall ends by itself, unlike in `journal.go`. */
+const STALL_MS = 500;
 
 function preview(bytes: Uint8Array | null): string {
   return new TextDecoder().decode(bytes?.subarray(0, 16));

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -49,7 +48,7 @@ func (j *journal) handle(method string, log *raft.Log) any {
 	case "throw":
 		panic("the FSM failed")
 	case "stall":
-		time.Sleep(3 * time.Second)
+		check(j.faults.pass("stall"))
 	case "reject":
 		return errors.New("rejected")
 	}
