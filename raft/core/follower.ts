@@ -52,11 +52,11 @@ export function reasonNotToCampaign(node: NodeState): string | null {
     return 'still catching up after joining with an empty log, aborting election';
   }
   if (hasVote(latest, node.self.id)) return null;
-  if (latestIndex !== committedIndex && hasVote(committed, node.self.id)) return null;
-  if (latestIndex === committedIndex) {
+  // A restart may lose the commit index, but the guard still covers a removal that was replayed.
+  if (latestIndex === committedIndex || latestIndex <= (node.campaignGuard?.commitIndex ?? 0)) {
     return 'not part of stable configuration, aborting election';
   }
-  return NOT_A_VOTER_MESSAGE;
+  return hasVote(committed, node.self.id) ? null : NOT_A_VOTER_MESSAGE;
 }
 
 /**

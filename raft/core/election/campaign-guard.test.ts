@@ -111,6 +111,20 @@ describe('a server that started empty', () => {
     expect(isReplaying(node)).toBe(false);
   });
 
+  it.each([
+    ['does not campaign after a restart if it was removed before it joined', 2, false],
+    ['campaigns after a restart if a later removal may be uncommitted', 1, true],
+  ])('%s', (_title, commitIndex, campaigns) => {
+    const node = emptyNode();
+    const joined = configurationEntry(1, 3, voters('a', 'b'));
+    const removed = configurationEntry(2, 3, voters('b'));
+    // A restart keeps the log and the guard, but not the commit index.
+    receive(node, { term: 3, leaderCommitIndex: 0, entries: [joined, removed] });
+    node.campaignGuard = { term: 3, commitIndex };
+    campaign(node, 5000);
+    expect(node.role !== RaftState.Follower).toBe(campaigns);
+  });
+
   it('does not chase a commit index that keeps advancing', () => {
     const node = emptyNode();
     receive(node, { term: 3, leaderCommitIndex: 3, entries: [alone] });
