@@ -105,6 +105,21 @@ const scenarios: Scenarios = {
     fixture.keys('c', { LastVoteTerm: 2, LastVoteCand: utf8('sim:b') });
   }),
 
+  'accepts a second vote from a server that was removed and emptied': passes((fixture) => {
+    fixture.keys('c', { LastVoteTerm: 2, LastVoteCand: utf8('sim:c') });
+    rejoinEmpty(fixture, 4);
+    fixture.keys('c', { CurrentTerm: 2, LastVoteTerm: 2, LastVoteCand: utf8('sim:b') });
+  }),
+
+  'rejects a second vote from a voter that was emptied': breaks('one-vote-per-term', (fixture) => {
+    fixture.elect(2);
+    fixture.step('a', { commit: 2 });
+    fixture.keys('c', { CurrentTerm: 2, LastVoteTerm: 2, LastVoteCand: utf8('sim:a') });
+    fixture.node('c').disk.rollBack(new DiskImage());
+    fixture.checker.started(fixture.node('c'));
+    fixture.keys('c', { CurrentTerm: 2, LastVoteTerm: 2, LastVoteCand: utf8('sim:b') });
+  }),
+
   'rejects counting a pre-vote as leader contact': breaks(
     'pre-vote-preserves-last-contact',
     (fixture) => {

@@ -1,26 +1,37 @@
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /**
  * A server votes for at most one candidate per term, even across crashes. Both its replies and its
- * persisted votes are checked.
+ * persisted votes are checked. A server that was removed and then emptied is a new server, so its
+ * earlier votes do not count.
  */
 export const oneVotePerTerm: Invariant = {
   name: 'one-vote-per-term',
   source: "Raft paper, §5.2 and Figure 2 (votedFor is persistent); Ongaro's thesis, §3.8",
-  watch(_facts, violated) {
-    const votes = new Map<string, string>();
-    const check = (ballot: string, candidate: string): void => {
+  watch(facts, violated) {
+    const votesByServer = new Map<string, Map<string, string>>();
+    const check = ({ id }: NodeView, ballot: string, candidate: string): void => {
+      const votes = votesByServer.get(id) ?? new Map<string, string>();
+      votesByServer.set(id, votes);
       const before = votes.get(ballot) ?? candidate;
       votes.set(ballot, before);
-      if (before !== candidate) violated(`${ballot} votes a second time, for another candidate`);
+      if (before !== candidate)
+        violated(`${id} ${ballot} votes a second time, for another candidate`);
     };
     return {
+      started(node) {
+        const isEmpty = node.stableDisk.durable.number('LastVoteTerm') === 0;
+        if (node.stableDisk.wasRolledBack && isEmpty && facts.isReplaying(node)) {
+          votesByServer.delete(node.id);
+        }
+      },
       replySent(node, request, reply) {
         if (request.kind !== 'RequestVoteRequest' || reply.kind !== 'RequestVoteResponse') return;
         if (!reply.granted) return;
         // Compare IDs, since two servers may advertise the same address. The disk stores only
         // addresses.
-        check(`${node.id} in term ${request.term}`, String(request.rpcHeader.id));
+        check(node, `in term ${request.term}`, String(request.rpcHeader.id));
       },
       writeSynced(node, write) {
         if (write.kind !== 'keys') return;
@@ -28,7 +39,7 @@ export const oneVotePerTerm: Invariant = {
         if (typeof term !== 'number') return;
         const written = write.writes.get('LastVoteCand');
         const candidate = written ?? node.stableDisk.durable.bytes('LastVoteCand');
-        check(`${node.id} on its disk in term ${term}`, String(candidate));
+        check(node, `on its disk in term ${term}`, String(candidate));
       },
     };
   },
