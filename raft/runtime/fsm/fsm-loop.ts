@@ -128,8 +128,8 @@ export class FsmLoop {
   #enqueued: number;
   /** The FSM has applied all entries up to here. */
   #finished: number;
-  /** Entries up to this index were known to be committed at startup. */
-  readonly #replayedTo: number;
+  /** Entries up to this index were known to be committed at startup. 0 after a restore. */
+  #replayedTo: number;
   /** The last entry that a snapshot would contain, or 0 until this process has applied one. */
   #lastIndex = 0;
   #lastTerm = 0;
@@ -242,6 +242,8 @@ export class FsmLoop {
       this.#epoch = new StateEpoch({ id: opened.meta.id, index, term });
       this.#isRestoring = false;
       this.#enqueued = index;
+      // Undoing an uncommitted restore lowers the index, so new entries could pass for the replay.
+      this.#replayedTo = 0;
       this.#lastIndex = index;
       this.#lastTerm = term;
       this.#appliedTerm = term;

@@ -154,6 +154,16 @@ describe('FsmLoop.restore', () => {
     expect([begun, fsm.applied, loop.fsmIndex]).toEqual([[1], ['x', 'y'], 9]);
   });
 
+  it('waits for queued entries after a rollback to before the startup index', async () => {
+    const { loop, fsm } = setUp({ count: 4, appliedIndex: 4 });
+    await loop.restore(replacing(2, 1, snapshotOf([])));
+    const applied: number[] = [];
+    fsm.onApply = ({ index }) => void applied.push(index);
+    loop.applyUpTo(4);
+    await loop.restore(replacing(9, 2, snapshotOf([])));
+    expect(applied).toEqual([3, 4]);
+  });
+
   it('resumes applying entries after the snapshot index', async () => {
     const { loop, fsm, store } = setUp({ count: 2 });
     await loop.restore(replacing(9, 1, snapshotOf([])));
