@@ -78,9 +78,14 @@ export async function newUserState(
   return { index, restore };
 }
 
-/** True if every server postpones elections during a restore, which requires pre-vote. */
+/**
+ * True if every server waits until a restore has finished. That requires pre-vote, and a grace
+ * period that is longer than the restore, in which a durable FSM blocks twice.
+ */
 export function toleratesBlockingRestores({ nodes, world }: SupervisedCluster): boolean {
-  return !world.profile.oldNodes && nodes.every(({ profile }) => !profile.preVoteDisabled);
+  const { oldNodes, restoreMs, restoreBlockMs, restoreGraceMs } = world.profile;
+  if (oldNodes || restoreMs + 2 * restoreBlockMs >= restoreGraceMs) return false;
+  return nodes.every(({ profile }) => !profile.preVoteDisabled);
 }
 
 /** Retries a restore on the leader, as an operator would, until none has an unknown outcome. */
