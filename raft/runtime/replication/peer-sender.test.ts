@@ -210,6 +210,19 @@ describe('unreadable entries', () => {
     expect([fatal, sent, kinds()]).toEqual([[corruption], [], []]);
   });
 
+  it.each([
+    ['stops the node if a read finds corruption after a step-down', 2, 1],
+    ['ignores a failed read of entries that a new leader may have replaced', 3, 0],
+  ])('%s', async (_title, lastTerm, failures) => {
+    const { senders, node, fatal, store, effect } = setUp();
+    store.onRead = () => Promise.reject(new RaftError('ERR_STORE_CORRUPT', 'log 2 is corrupt'));
+    senders.append(effect());
+    node.leadership = null;
+    node.terms.append(3, 3, lastTerm);
+    await turn();
+    expect(fatal).toHaveLength(failures);
+  });
+
   it('falls back to a snapshot that covers the corrupt entry, and logs once', async () => {
     const { senders, node, fatal, kinds, store, effect } = setUp();
     const logged = vi.spyOn(node.logger, 'error');

@@ -5,6 +5,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { formatPeer, type ServerAddress } from '../../configuration.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
+import { lastEntryOf } from '../../core/node-state.ts';
 import type { Progress } from '../../core/state-parts.ts';
 import {
   asError,
@@ -151,18 +152,22 @@ export class PeerSenders {
   }
 
   #handleReadError(effect: SendAppend, error: Error): void {
-    if (!isCurrent(this.#context, effect)) return;
     const { peer, epoch, first } = effect;
-    const { node } = this.#context;
-    if (isCorruptionError(error) && first <= node.snapshotIndex) {
+    const { node, isStopped } = this.#context;
+    if (isCorruptionError(error) && first > node.snapshotIndex) {
+      // This is fatal even after a step-down, unless a new leader may have replaced the entries.
+      const mayBeReplaced = lastEntryOf(node).term !== peer.leadership.term;
+      if (!isStopped && !mayBeReplaced) this.#context.fail(error);
+      return;
+    }
+    if (!isCurrent(this.#context, effect)) return;
+    if (isCorruptionError(error)) {
       // If the corruption is past the snapshot, the next read for this peer hits it again.
       if (this.#reportedSnapshot !== node.snapshotIndex) {
         node.logger.error({ index: first, error }, 'log is corrupt, sending the snapshot instead');
       }
       this.#reportedSnapshot = node.snapshotIndex;
       this.#context.stepPeer({ kind: 'entriesUnavailable', peer, epoch });
-    } else if (isCorruptionError(error)) {
-      this.#context.fail(error);
     } else if (error !== ErrLogNotFound) {
       node.logger.error({ index: first, error }, 'failed to get log');
       if (isCurrentAndReachable(this.#context, effect))
