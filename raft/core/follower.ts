@@ -89,8 +89,8 @@ export function onHeartbeatTimeout(node: NodeState, now: Now, out: Effects): voi
     out.recordMetric('raft.transition.heartbeat_timeout', 1);
   }
   if (reason !== null) {
-    if (!node.warnedNoElection) node.logger.warn({}, reason);
-    node.warnedNoElection = true;
+    if (reason !== node.noElectionWarning) node.logger.warn({}, reason);
+    node.noElectionWarning = reason;
     return;
   }
   node.logger.warn(

@@ -126,10 +126,8 @@ export class NodeState {
   configurations: Configurations;
   /** Last contact with a leader; undefined before the first. */
   lastContactMs: number | undefined;
-  /**
-   * True once this follower has logged why it does not campaign, so that it logs this only once.
-   */
-  warnedNoElection = false;
+  /** The last logged reason not to campaign, which a follower does not repeat. */
+  noElectionWarning: string | null = null;
   /** The known leader's last heartbeat announced a restore, which may block its event loop. */
   isLeaderRestoring = false;
   /** The last leader declared dead by fast failover. */

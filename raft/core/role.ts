@@ -53,7 +53,7 @@ export function becomeFollower(node: NodeState, now: Now, out: Effects): void {
 /** Starts a follower's heartbeat timer. */
 export function enterFollower(node: NodeState, out: Effects): void {
   out.recordMetric('raft.state.follower', 1);
-  node.warnedNoElection = false;
+  node.noElectionWarning = null;
   node.logger.info(
     {
       follower: describeNode(node.self.address, node.role),

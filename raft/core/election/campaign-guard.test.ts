@@ -92,6 +92,15 @@ describe('a server that started empty', () => {
     expect(lines).toContain(`warn: ${reason}`);
   });
 
+  it('says once that it is catching up, even if it timed out while it was empty', () => {
+    const { log, lines } = recordingLogger();
+    const node = emptyNode({ logger: log });
+    campaign(node, 5000);
+    receive(node, { term: 3, leaderCommitIndex: 7, entries: [alone] });
+    for (const nowMs of [10_000, 15_000]) campaign(node, nowMs);
+    expect(lines.filter((line) => line.includes('still catching up'))).toHaveLength(1);
+  });
+
   it('waits for an entry of the leader’s term if the leader reports a commit index of 0', () => {
     const node = emptyNode();
     receive(node, { term: 3, leaderCommitIndex: 0, entries: [alone] });
