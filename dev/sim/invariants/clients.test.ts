@@ -1,11 +1,14 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../../internal/bytes.ts';
+import { Configuration } from '../../../raft/configuration.ts';
 import { LogType } from '../../../raft/ports/log.ts';
 import {
   breaks,
   clientRequest,
+  configurationEntry,
   entry,
   findViolation,
+  members,
   passes,
   type Scenarios,
   state,
@@ -32,6 +35,26 @@ const scenarios: Scenarios = {
     fixture.checker.asked(question);
     fixture.acknowledge('b', 1);
     fixture.checker.completed(question, 'ok ');
+  }),
+
+  'accepts a confirmed read that completes after the voters have changed': passes((fixture) => {
+    fixture.elect(2);
+    fixture.step('a', { commit: 2 });
+    const question = { number: 1, kind: 'read', node: fixture.node('a') };
+    fixture.nowMs = 20;
+    fixture.checker.asked(question);
+    fixture.acknowledge('c', 1);
+    const servers = members.servers.slice(0, 2);
+    for (const index of [3, 4]) {
+      for (const id of ['a', 'b']) fixture.store(id, configurationEntry(index, 1, servers));
+      // These responses answer requests that were sent before the read.
+      fixture.nowMs = 10;
+      fixture.acknowledge('b', 1, index);
+      const latest = { servers: new Configuration(servers), serversAt: index };
+      fixture.step('a', { ...latest, last: index, commit: index });
+    }
+    fixture.checker.completed(question, 'ok ');
+    fixture.step('a');
   }),
 
   'rejects a read confirmed only in a later term': breaks('reads-are-confirmed', (fixture) => {

@@ -1,14 +1,16 @@
 import type { Facts } from '../../checker/facts.ts';
 import type { ClientCall, Invariant } from '../../checker/invariant-checker.ts';
+import type { ConfigurationFact } from '../../checker/log-facts.ts';
 import type { NodeView } from '../../checker/node-view.ts';
 
 /** Calls that succeed only after a quorum has confirmed the node's leadership. */
 const CONFIRMED: ReadonlySet<string> = new Set(['read', 'verify']);
 
-/** The time and the node's term when a call started. */
+/** The time, and the node's term and configuration, when a call started. */
 interface OpenRead {
   readonly atMs: number;
   readonly term: number;
+  readonly configurations: readonly ConfigurationFact[];
 }
 
 /** Returns the first term at or after `from` in which the node was leader, if any. */
@@ -22,7 +24,7 @@ function nextTermLed(facts: Facts, { id }: NodeView, from: number): number | und
 /**
  * A leader serves a linearizable read only after a quorum acknowledges a request sent after the
  * read started, in the read's term. Replies to earlier requests prove only past leadership. The
- * read may then wait for the FSM and complete in a later term.
+ * read may then wait for the FSM and complete in a later term or configuration.
  */
 export const readsAreConfirmed: Invariant = {
   name: 'reads-are-confirmed',
@@ -33,7 +35,8 @@ export const readsAreConfirmed: Invariant = {
       asked(call) {
         if (!CONFIRMED.has(call.kind)) return;
         const term = call.node.raft?.currentTerm() ?? 0;
-        open.set(call, { atMs: facts.nowMs, term });
+        const configurations = facts.configurationsOf(call.node, 1);
+        open.set(call, { atMs: facts.nowMs, term, configurations });
       },
       completed(call, result) {
         const asked = open.get(call);
@@ -45,9 +48,10 @@ export const readsAreConfirmed: Invariant = {
           id === node.id ||
           (term !== undefined && facts.replies.of(term, id).confirmedMs >= asked.atMs);
         const inTerm = term ?? asked.term;
-        facts.requireMajority(node, confirms, () =>
-          violated(`${node.id} completed a ${kind} without quorum confirmation in term ${inTerm}`),
-        );
+        const report = (): void =>
+          violated(`${node.id} completed a ${kind} without quorum confirmation in term ${inTerm}`);
+        const configurations = [...asked.configurations, ...facts.configurationsOf(node)];
+        facts.requireMajority(node, confirms, report, configurations);
       },
     };
   },
