@@ -6,6 +6,7 @@ import { isVoter } from '../../../testing/sim/checker/reference-rules.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import type { Recoveries } from './operator/recoveries.ts';
 
 /**
  * The pause before a failed membership change is retried, in election timeouts. It is long enough
@@ -47,10 +48,12 @@ interface Operation {
  */
 export class IdleOperator {
   readonly #cluster: SupervisedCluster;
+  readonly #recoveries: Recoveries;
   readonly #timing: IdleTiming;
 
-  constructor(cluster: SupervisedCluster, timing: IdleTiming) {
+  constructor(cluster: SupervisedCluster, recoveries: Recoveries, timing: IdleTiming) {
     this.#cluster = cluster;
+    this.#recoveries = recoveries;
     this.#timing = timing;
   }
 
@@ -90,8 +93,16 @@ export class IdleOperator {
       maxCalls: MAX_CHANGE_CALLS,
       retryMs: CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs,
       call: (raft) => raft.addVoter(node.id, node.address),
-      isDone: (error) => error === null || needsReset(node, error),
+      isDone: (error) => error === null || needsReset(node, error) || this.#isInOldCluster(error),
     });
+  }
+
+  /**
+   * True if a server is refused because it has the cluster ID from before a recovery. A delayed
+   * request from the old cluster can reach it after its disk has been emptied.
+   */
+  #isInOldCluster(error: Error): boolean {
+    return this.#recoveries.hasRecovered && error.message.includes('belongs to cluster');
   }
 
   #remove({ id }: SimNode): Promise<void> {

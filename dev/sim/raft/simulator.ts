@@ -240,7 +240,7 @@ class Simulation {
    * write and the other with elections, so the seed decides their order.
    */
   async #checkLiveness(): Promise<void> {
-    const operator = new IdleOperator(this.#cluster, {
+    const operator = new IdleOperator(this.#cluster, this.#recoveries, {
       electionTimeoutMs: this.#longestElectionTimeoutMs(),
       sleep: (ms) => this.#until(() => false, ms),
       waitFor: (isDone) => this.#waitWithProgress(isDone, this.#progressLimitMs()),

@@ -33,6 +33,8 @@ function aloneIn({ id, address }: SimNode): Configuration {
 /** Runs `recoverCluster` before a server starts, when the operator has asked for it. */
 export class Recoveries {
   readonly #requested = new Set<SimNode>();
+  /** True once a recovery has given the cluster a new ID. */
+  hasRecovered = false;
 
   /** Makes `node` the sole voter at its next start. An interrupted recovery is repeated. */
   request(node: SimNode): void {
@@ -58,5 +60,6 @@ export class Recoveries {
     const quiet = { logger: silentLogger, ...config };
     await recoverCluster(quiet, fsm, logs, stable, snaps, trans, aloneIn(node));
     this.#requested.delete(node);
+    this.hasRecovered = true;
   }
 }
