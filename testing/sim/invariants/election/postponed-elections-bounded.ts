@@ -22,14 +22,21 @@ export const postponedElectionsBounded: Invariant = {
   source: 'docs/reference/configuration.md (restoreGracePeriod)',
   watch(facts, violated) {
     const waiting = new Map<string, Waiting>();
+    /** Installing a snapshot suspends the heartbeat timer, and every reply but a heartbeat's. */
+    const installing = new Set<string>();
     return {
-      started: ({ id }) => void waiting.delete(id),
+      started({ id }) {
+        waiting.delete(id);
+        installing.delete(id);
+      },
       requestArrived({ id }, { kind }) {
-        // Installing a snapshot suspends the heartbeat timer.
-        if (kind === 'InstallSnapshotRequest') waiting.delete(id);
+        if (kind !== 'InstallSnapshotRequest') return;
+        waiting.delete(id);
+        installing.add(id);
       },
       replySent({ id, profile, restoreGraceMs }, request, reply) {
-        if (!isHeartbeat(request)) return;
+        if (!isHeartbeat(request)) installing.delete(id);
+        if (!isHeartbeat(request) || installing.has(id)) return;
         const isAnnounced = request.restoring === true;
         if (!('success' in reply && reply.success) || !(isAnnounced || waiting.has(id))) return;
         const graceMs = isAnnounced && !profile.preVoteDisabled ? restoreGraceMs : 0;
