@@ -319,3 +319,11 @@ it('behaves like a real node in random call sequences', { timeout: 900_000 }, as
   const property = fc.asyncProperty(sequences, (sequence) => compare([...sequence, resume]));
   await fc.assert(property, { seed: SEED, numRuns: isLong ? 2000 : 200 });
 });
+
+it('fails a bootstrap like a real node after it has demoted itself', async () => {
+  const step = { command: 'valid', server: 'self', timeout: 'none', offset: 0 } as const;
+  await compare([
+    { ...step, name: 'demoteVoter' },
+    { ...step, name: 'bootstrapCluster' },
+  ]);
+});

@@ -48,6 +48,7 @@ import {
   asError,
   ErrCantBootstrap,
   ErrLeadershipLost,
+  ErrNotVoter,
   ErrRaftShutdown,
   ErrUnsupportedProtocol,
 } from '../../raft/errors.ts';
@@ -269,10 +270,15 @@ export class FakeRaft implements RaftNode {
     return new KnownConfiguration(this.#configuration.clone(), this.#configurationIndex);
   }
 
-  /** Fails with `ErrCantBootstrap`, because the node starts as a single-node cluster. */
+  /**
+   * Fails with `ErrCantBootstrap`, because the node starts as a single-node cluster. A follower that
+   * is not a voter in `configuration` fails with `ErrNotVoter`, as a real node does.
+   */
   bootstrapCluster(configuration: ConfigurationInput): Future<void> {
-    copyConfiguration(configuration);
-    return rejectedFuture(this.state() === RaftState.Shutdown ? ErrRaftShutdown : ErrCantBootstrap);
+    const isVoter = hasVote(copyConfiguration(configuration), this.#self.id);
+    if (this.state() === RaftState.Shutdown) return rejectedFuture(ErrRaftShutdown);
+    if (this.state() === RaftState.Follower && !isVoter) return rejectedFuture(ErrNotVoter);
+    return rejectedFuture(ErrCantBootstrap);
   }
 
   addPeer(peer: ServerAddress): Future<void> {
