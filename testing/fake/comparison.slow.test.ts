@@ -146,6 +146,11 @@ function codeOf(error: unknown): unknown {
   return error === null ? null : Object(error).code;
 }
 
+function snapshotIndexOf(raft: RaftNode): number {
+  const { last_snapshot_index: index } = raft.stats();
+  return Number(index);
+}
+
 async function* oneByte(): AsyncGenerator<Uint8Array> {
   yield Uint8Array.of(7);
 }
@@ -276,9 +281,12 @@ async function compare(sequence: readonly Step[]): Promise<void> {
     const real = new Subject(leader, fsms[cluster.indexOf(leader)] ?? expect.unreachable());
     const fake = new Subject(fakeRaft, fakeFSM);
 
+    let hasFormerMember = false;
     for (const step of sequence) {
       const server = step.server === 'self' ? self : peer;
       if (dependsOnTiming(step, leader)) continue;
+      hasFormerMember ||= leader.status().members.length === 1;
+      const peerSnapshotIndex = snapshotIndexOf(other);
       const isEntry = /^apply|voter$|^removeServer$/i.test(step.name);
       for (const subject of [real, fake])
         subject.record(() => call(subject, step, server), isEntry);
@@ -294,9 +302,14 @@ async function compare(sequence: readonly Step[]): Promise<void> {
       } else if (other.state() === RaftState.Leader && fakeRaft.leader() !== peer.address) {
         // The peer has won an election. A fake node has no peers, so it must be told.
         const isTold = step.name === 'loseLeadership' || fakeRaft.state() === RaftState.Follower;
-        if (isTold) fakeRaft.loseLeadership({ id: peer.id, address: peer.address });
+        // The new leader does not contact a server that has removed itself.
+        const isMember = other.status().members.some(({ id }) => id === self.id);
+        if (isTold && isMember) fakeRaft.loseLeadership({ id: peer.id, address: peer.address });
       }
       await settle();
+      // After sending a snapshot, a real leader lists its former members in an extra no-op entry.
+      // A fake node sends no snapshots, so the indexes differ from then on.
+      if (hasFormerMember && snapshotIndexOf(other) !== peerSnapshotIndex) return;
       expect(fake.view()).toEqual(real.view());
       // A real node waits only so long for its state machine, and a fake node ignores timeouts.
       if (leader.state() === RaftState.Shutdown) for (const { fsm } of [real, fake]) fsm.resume();
