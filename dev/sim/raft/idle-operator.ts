@@ -93,16 +93,9 @@ export class IdleOperator {
       maxCalls: MAX_CHANGE_CALLS,
       retryMs: CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs,
       call: (raft) => raft.addVoter(node.id, node.address),
-      isDone: (error) => error === null || needsReset(node, error) || this.#isInOldCluster(error),
+      isDone: (error) =>
+        error === null || needsReset(node, error) || this.#recoveries.isInOldCluster(node),
     });
-  }
-
-  /**
-   * True if a server is refused because it has the cluster ID from before a recovery. A delayed
-   * request from the old cluster can reach it after its disk has been emptied.
-   */
-  #isInOldCluster(error: Error): boolean {
-    return this.#recoveries.hasRecovered && error.message.includes('belongs to cluster');
   }
 
   #remove({ id }: SimNode): Promise<void> {

@@ -189,7 +189,7 @@ class Simulation {
     this.#neighbors?.stop();
     this.#cluster.world.network.shareAdvertisedAddress([]);
     // Where followers cannot wait for a blocked leader, the block is itself a fault.
-    if (!toleratesBlockingRestores(this.#cluster)) {
+    if (!toleratesBlockingRestores(this.#cluster, this.#options.durableShare)) {
       for (const node of this.#cluster.nodes) node.blocksInRestores = false;
     }
     const disks = this.#cluster.nodes.flatMap((node) => node.disks);

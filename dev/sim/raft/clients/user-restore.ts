@@ -82,9 +82,13 @@ export async function newUserState(
  * True if every server waits until a restore has finished. That requires pre-vote, and a grace
  * period that is longer than the restore, in which a durable FSM blocks twice.
  */
-export function toleratesBlockingRestores({ nodes, world }: SupervisedCluster): boolean {
+export function toleratesBlockingRestores(
+  { nodes, world }: SupervisedCluster,
+  durableShare = 0,
+): boolean {
   const { oldNodes, restoreMs, restoreBlockMs, restoreGraceMs } = world.profile;
-  if (oldNodes || restoreMs + 2 * restoreBlockMs >= restoreGraceMs) return false;
+  const blocks = durableShare > 0 ? 2 : 1;
+  if (oldNodes || restoreMs + blocks * restoreBlockMs >= restoreGraceMs) return false;
   return nodes.every(({ profile }) => !profile.preVoteDisabled);
 }
 

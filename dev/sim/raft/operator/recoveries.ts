@@ -1,3 +1,4 @@
+import { utf8ToString } from '../../../../internal/bytes.ts';
 import { silentLogger } from '../../../../internal/log/logger.ts';
 import type { Random } from '../../../../internal/random.ts';
 import { Configuration } from '../../../../raft/configuration.ts';
@@ -30,15 +31,20 @@ function aloneIn({ id, address }: SimNode): Configuration {
   return new Configuration([{ id, address }]);
 }
 
+function clusterIDOf({ stableDisk }: SimNode): string {
+  const stored = stableDisk.durable.bytes('ClusterID');
+  return stored === null ? '' : String(JSON.parse(utf8ToString(stored)).clusterID);
+}
+
 /** Runs `recoverCluster` before a server starts, when the operator has asked for it. */
 export class Recoveries {
   readonly #requested = new Set<SimNode>();
-  /** True once a recovery has given the cluster a new ID. */
-  hasRecovered = false;
+  readonly #oldClusterIDs = new Set<string>();
 
   /** Makes `node` the sole voter at its next start. An interrupted recovery is repeated. */
   request(node: SimNode): void {
     this.#requested.add(node);
+    this.#oldClusterIDs.add(clusterIDOf(node));
     const { index } = endOf(node.disk.durable);
     node.world.checker.recovering(node, { index, configuration: aloneIn(node) });
   }
@@ -46,6 +52,14 @@ export class Recoveries {
   /** True if `node` must be recovered before it starts. */
   isRequested(node: SimNode): boolean {
     return this.#requested.has(node);
+  }
+
+  /**
+   * True if `node` has a cluster ID that a recovery has replaced. A delayed request from the old
+   * cluster can reach a server after its disk has been emptied.
+   */
+  isInOldCluster(node: SimNode): boolean {
+    return node.knowsCluster && this.#oldClusterIDs.has(clusterIDOf(node));
   }
 
   /** Recovers `node` in its starting process. */
@@ -60,6 +74,5 @@ export class Recoveries {
     const quiet = { logger: silentLogger, ...config };
     await recoverCluster(quiet, fsm, logs, stable, snaps, trans, aloneIn(node));
     this.#requested.delete(node);
-    this.hasRecovered = true;
   }
 }
