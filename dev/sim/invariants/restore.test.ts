@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { AppendEntriesRequest } from '../../../raft/ports/messages.ts';
+import { AppendEntriesRequest, InstallSnapshotRequest } from '../../../raft/ports/messages.ts';
 import { RaftState } from '../../../raft/state.ts';
 import {
   appended,
@@ -80,6 +80,14 @@ const scenarios: Scenarios = {
     'postponed-elections-bounded',
     (fixture) => keepFollowing(fixture, [true, false], 300),
   ),
+
+  'accepts postponing an election while a snapshot is received': passes((fixture) => {
+    fixture.elect(2);
+    fixture.checker.requestArrived('sim:b', new InstallSnapshotRequest({ term: 1 }));
+    heartbeat(fixture, true);
+    fixture.nowMs = 1300;
+    fixture.step('b', { term: 1, leader: 'sim:a' });
+  }),
 
   'accepts an expired lease within the grace period': passes((fixture) =>
     leadAfterRestore(fixture, 1000),
