@@ -208,6 +208,7 @@ export {
 export { Raft } from './raft/raft.ts';
 export { getConfiguration } from './raft/read-configuration.ts';
 export { type RecoverClusterOptions, recoverCluster } from './raft/recover-cluster.ts';
+export { loadOrCreateServerID } from './raft/server-id.ts';
 export { RaftState, raftStateToString } from './raft/state.ts';
 export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
 export { readConfigJSON, readPeersJSON } from './store/peers-json.ts';

@@ -20,7 +20,7 @@ export const CONFIG_SUBJECTS: Groups = {
 export const TASKS: Readonly<Record<string, Groups>> = {
   quorate: {
     Setup: `newRaft Raft defaultConfig Config bootstrapCluster hasExistingState validateConfig
-      ReloadableConfig RaftNode ShutdownOptions tuneGC`,
+      loadOrCreateServerID ReloadableConfig RaftNode ShutdownOptions tuneGC`,
     'Reads and writes': `Future ApplyFuture IndexFuture ApplyOutcome Log LogInput LogType
       AppliedLog newLog logTypeToString Timeout TimeoutOptions SuggestedMaxDataSize`,
     Membership: `Configuration Server ServerID ServerAddress ServerSuffrage serverSuffrageToString
