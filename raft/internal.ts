@@ -55,6 +55,7 @@ export {
   parseRecord,
   RECOVERY,
   readRecord,
+  readUint64,
   type SnapshotEnd,
   type StableRecord,
   stableRecord,

@@ -168,7 +168,10 @@ export async function allowReset(
       'check the directory',
     );
   }
-  if (clusterID === '' && !owner.hasData && !hasMaps && (await data.isIntact())) return null;
+  if (clusterID === '' && !owner.hasData && !hasMaps && (await data.isIntact())) {
+    if (stored.id === '' && !(await data.hasTerm())) return null;
+    return `${id || 'this server'} has no log entries or snapshots, so it holds no writes`;
+  }
   const responses = await queryStatuses(isCopy ? [] : [...addresses, ...owner.addresses], ask);
   const own = statusesIn(responses).filter((one) => one.clusterID === clusterID);
   if (own.some((one) => one.id === id))

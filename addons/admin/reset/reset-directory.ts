@@ -261,6 +261,10 @@ async function readDirectoryData(
     snapshot,
     open: ({ id }) => createReadStream(join(snapshots ?? '', id, 'state.bin')),
     record: (wanted) => readStoredRecord(stores, wanted),
+    async hasTerm() {
+      const logs = await Promise.all(stores.map((path) => readLog(path, () => {})));
+      return logs.some((log) => (log?.currentTerm ?? 0) > 0);
+    },
     async *entries() {
       for (const path of stores) yield* readStoredEntries(path);
     },

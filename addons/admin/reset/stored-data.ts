@@ -17,9 +17,11 @@ import {
   asError,
   hasCode,
   IDENTITY,
+  KEY_CURRENT_TERM,
   newestSnapshot,
   RECOVERY,
   readRecord,
+  readUint64,
   type StableRecord,
 } from '../../../raft/internal.ts';
 import { isDisklessWorker } from '../diskless-workers.ts';
@@ -32,6 +34,8 @@ export interface StoredData {
   open(snapshot: SnapshotMeta): AsyncIterable<Uint8Array>;
   /** Reads a stable record, falling back to its initial value if it is unreadable. */
   record<T>(record: StableRecord<T>): Promise<T>;
+  /** True if a term has been stored. Call it only if the data is intact. */
+  hasTerm(): Promise<boolean>;
   /** The entries that can be read, oldest first. */
   entries(): AsyncIterable<Log>;
   /** Describes data that appears to come from a newer release; `null` if there is none. */
@@ -110,6 +114,7 @@ export async function readStoreData(
       }
     },
     record: async (record) => (await attempt(() => readRecord(store, record))) ?? record.initial,
+    hasTerm: async () => (await readUint64(store, KEY_CURRENT_TERM)) > 0,
     async *entries() {
       const first = (await attempt(() => store.firstIndex())) ?? 0;
       const last = (await attempt(() => store.lastIndex())) ?? 0;

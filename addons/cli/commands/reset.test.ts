@@ -3,7 +3,10 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { quorateWithInput } from '../../../dev/fixtures/admin/admin-cluster.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
+import { loadOrCreateServerID, type StableStore } from '../../../index.ts';
+import { KEY_CURRENT_TERM } from '../../../raft/internal.ts';
 import { RESET_MARKER_FILE } from '../../../store/internal.ts';
+import { newWALStore } from '../../../store/wal/index.ts';
 
 it('resumes a reset whose map has already moved, but rejects a mistyped --map', async () => {
   const root = await temporaryDirectory(onTestFinished);
@@ -16,4 +19,35 @@ it('resumes a reset whose map has already moved, but rejects a mistyped --map', 
   expect((await reset('typo')).err).toContain('not a durableMap directory');
   expect((await reset('map')).code).toBe(0);
   expect(await readdir(store)).not.toContain(RESET_MARKER_FILE);
+});
+
+async function withStore<T>(
+  directory: string,
+  work: (store: StableStore) => T,
+): Promise<Awaited<T>> {
+  const store = await newWALStore({ path: join(directory, 'raft') });
+  try {
+    return await work(store);
+  } finally {
+    await store.close();
+  }
+}
+
+const loadID = (store: StableStore) => loadOrCreateServerID(store, 'a');
+
+it.each<[string, (store: StableStore) => unknown]>([
+  ['an ID', loadID],
+  ['a term', (store) => store.setUint64(KEY_CURRENT_TERM, 3)],
+])('clears a store that has only %s, so that the server gets a new ID', async (_, write) => {
+  const directory = await temporaryDirectory(onTestFinished);
+  await withStore(directory, write);
+  const oldID = await withStore(directory, loadID);
+  expect((await quorateWithInput([], 'reset', directory)).out).toContain('holds no writes');
+  expect(await withStore(directory, loadID)).not.toBe(oldID);
+});
+
+it('moves nothing if the store is empty', async () => {
+  const directory = await temporaryDirectory(onTestFinished);
+  await withStore(directory, () => {});
+  expect((await quorateWithInput([], 'reset', directory)).out).toContain('nothing was reset');
 });
