@@ -30,6 +30,9 @@ async function isBeyondBootstrap(stable: StableStore, term: number): Promise<boo
 /**
  * Checks whether these stores contain a term, a log entry or a snapshot from an earlier run or
  * bootstrap. Rejects with `ERR_STARTUP` if a store cannot be read. Go: `HasExistingState`.
+ *
+ * **Do not use the result to decide whether to bootstrap.** It is also false after a disk loss or a
+ * reset, when bootstrapping would create a second cluster. See {@link bootstrapCluster}.
  */
 export async function hasExistingState(
   logs: LogStore,
@@ -59,8 +62,12 @@ export async function storesHaveState(
 }
 
 /**
- * Writes a cluster's initial configuration to the stores of a node that has never run. It is safe
- * to call on every server, provided they all use the same configuration. Go: `BootstrapCluster`.
+ * Writes a cluster's initial configuration to the stores of a node that has never run. Call it on
+ * one server, or on all of them with the same configuration. Go: `BootstrapCluster`.
+ *
+ * **Never call this in a server's startup code**, even if {@link hasExistingState} returns false. A
+ * server that lost its disk would create a second cluster that accepts writes. Call it from a
+ * separate command that an operator runs once by hand, and that exits afterward.
  *
  * @param conf the node's settings
  * @param logs receives the configuration as entry 1

@@ -102,7 +102,12 @@ export interface Config {
    * restore, `restoreGracePeriod` applies instead. From 5 ms to `heartbeatTimeout`. Default: 500.
    */
   leaderLeaseTimeout: number;
-  /** The node's unique, permanent server ID, at most 512 UTF-8 bytes. Required. */
+  /**
+   * The node's unique server ID, at most 512 UTF-8 bytes. An ID belongs to one copy of the data, so
+   * a node that lost its data needs a new one. Get it from `loadOrCreateServerID`, which ensures
+   * this. A fixed ID also works, but is as unsafe after a disk loss as in Go: the empty node can
+   * help elect a leader that lacks acknowledged writes. Required.
+   */
   localID: ServerID;
   /**
    * Receives true when the node gains leadership and false when it loses it, in order. The node

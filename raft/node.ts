@@ -148,6 +148,10 @@ export interface RaftNode {
    * Writes a new cluster's initial configuration. Call it on one server, or on all of them with the
    * same configuration. Go: `Raft.BootstrapCluster`.
    *
+   * **Never call this in a server's startup code**, even if `hasExistingState` returns false. A
+   * server that lost its disk would create a second cluster that accepts writes. Unless the cluster
+   * is temporary, bootstrap it with a separate command that an operator runs once by hand.
+   *
    * @returns resolves when the configuration is stored. Errors:
    * - {@link ErrCantBootstrap}: the node has an entry, a snapshot, a vote or a term above 1, or is
    *   not a follower

@@ -1,8 +1,9 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readText } from '../lint/source-tree.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
@@ -12,7 +13,7 @@ import { consoleLines, remapPortsAndPaths } from './terminals.ts';
 
 const PAGE = 'docs/getting-started/raft-api.md';
 const page = readText(PAGE);
-const START = /^(\w)\$ npx tsx server\.mts (.*)$/;
+const SERVER_ID = /\b[abc]-[0-9a-f]{8}\b/;
 
 /** A terminal running one of the tutorial's servers. */
 interface Terminal {
@@ -23,12 +24,15 @@ interface Terminal {
 
 let directory = '';
 const terminals = new Map<string, Terminal>();
+/** Maps each server ID on the page to the random ID that a server printed in its place. */
+const actualIDs = new Map<string, string>();
 
 beforeEach(async () => {
   directory = userDirectory();
-  const [program] = extractExamples(codeBlocks(PAGE, page));
-  if (program === undefined) throw new Error('the page has no program');
-  await writeFile(join(directory, 'server.mjs'), transpileExample(program));
+  const [server, bootstrap] = extractExamples(codeBlocks(PAGE, page));
+  if (server === undefined || bootstrap === undefined) throw new Error('expected two programs');
+  await writeFile(join(directory, 'server.mjs'), transpileExample(server));
+  await writeFile(join(directory, 'bootstrap.mjs'), transpileExample(bootstrap));
 });
 
 afterEach(async () => {
@@ -36,13 +40,14 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-function start(line: string): void {
-  const [, name = '', args = ''] = START.exec(line) ?? [];
-  const child = spawn(process.execPath, ['server.mjs', ...args.split(' ')], { cwd: directory });
+/** Starts a server, and returns its first line of output. */
+function start(name: string, args: readonly string[]): Promise<string> {
+  const child = spawn(process.execPath, args, { cwd: directory });
   child.stderr.resume();
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const next = async () => (await lines.next()).value ?? `${name} exited`;
   terminals.set(name, { child, next });
+  return next();
 }
 
 async function stop(name: string, signal: NodeJS.Signals): Promise<number | null> {
@@ -61,28 +66,55 @@ async function type(name: string, text: string): Promise<string> {
   if (terminal === undefined) throw new Error(`no server is running in terminal ${name}`);
   terminal.child.stdin?.write(`${text}\n`);
   let reply = await terminal.next();
-  while (/^\w is (listening|the leader|no longer)/.test(reply)) reply = await terminal.next();
-  const leader = /^ask the leader: (.*)$/.exec(reply)?.[1];
+  while (/^\S+ is (the leader|no longer)/.test(reply)) reply = await terminal.next();
+  const leader = /^ask the leader: ([^-]*)/.exec(reply)?.[1];
   if (leader === undefined) return reply;
   await new Promise((resolve) => setTimeout(resolve, 100));
   return await type(terminals.has(leader) ? leader : name, text);
 }
 
-it('runs the docs/getting-started/raft-api.md tutorial, including leader failover', async () => {
-  const lines = await remapPortsAndPaths(consoleLines(page), directory);
-  const starts = lines.filter((line) => START.test(line));
-  expect(starts).toHaveLength(3);
-  starts.forEach(start);
-  const typed = lines.flatMap((line, i) => {
-    const [, name, text] = /^(\w)> (.*)$/.exec(line) ?? [];
-    return name && text ? [{ name, text, reply: lines[i + 1] }] : [];
-  });
-  expect(typed).toHaveLength(4);
-  for (const { name, text, reply } of typed) {
-    if (name !== 'a' && terminals.has('a')) expect(await stop('a', 'SIGINT')).toBe(0);
-    expect(await type(name, text), text).toBe(reply);
+/** Runs a shell command (`a$ ...`) or enters a request (`a> ...`), and returns its output. */
+async function enter(line: string): Promise<string> {
+  const [, name = '', prompt, text = ''] = /^(\w)([$>]) (.*)$/.exec(line) ?? [];
+  if (prompt === '>') return await type(name, text);
+  const args = text.replace(/^npx tsx (\w+)\.mts/, '$1.mjs').split(' ');
+  if (args[0] === 'server.mjs') return await start(name, args);
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: directory });
+  return stdout.trim();
+}
+
+const withActualID = (line: string) => line.replace(SERVER_ID, (id) => actualIDs.get(id) ?? id);
+
+/** Follows a transcript in which each input line is followed by one line of output. */
+async function follow(transcript: readonly string[]): Promise<void> {
+  expect(transcript).not.toEqual([]);
+  for (let i = 0; i < transcript.length; i += 2) {
+    const [input = '', expected = ''] = transcript.slice(i);
+    const output = await enter(withActualID(input));
+    const shownID = SERVER_ID.exec(expected)?.[0];
+    const actualID = SERVER_ID.exec(output)?.[0];
+    if (shownID !== undefined && actualID !== undefined && !actualIDs.has(shownID)) {
+      expect([...actualIDs.values()], 'a new ID').not.toContain(actualID);
+      actualIDs.set(shownID, actualID);
+    }
+    expect(output, input).toBe(withActualID(expected));
   }
-  start(starts[0]?.replace(/ --bootstrap$/, '') ?? '');
-  expect(await type('a', 'get apples')).toBe('7');
+}
+
+it('runs the Raft API tutorial, including a leader failover and a lost disk', async () => {
+  const [remapped = ''] = await remapPortsAndPaths([page], directory);
+  const sections = remapped.split(/^## (?:Stop the leader|Replace a node that lost its data)$/m);
+  const [setup = [], failover = [], lostDisk = []] = sections.map(consoleLines);
+  const [bootstrapCommand = ''] = setup;
+  await follow(setup);
+
+  expect(await stop('a', 'SIGINT')).toBe(0);
+  await expect(enter(bootstrapCommand)).rejects.toThrow('bootstrap only works on new clusters');
+  await follow(failover);
+
+  // If the node created a second cluster on its empty disk, the leader would refuse to add it.
+  expect(await stop('a', 'SIGINT')).toBe(0);
+  await rm(join(directory, 'data/a'), { recursive: true });
+  await follow(lostDisk);
   for (const name of ['a', 'b', 'c']) expect(await stop(name, 'SIGINT')).toBe(0);
 });

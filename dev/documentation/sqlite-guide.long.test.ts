@@ -19,13 +19,14 @@ const SERVER = `
   import { newTCPTransport } from 'quorate/transport';
   import { startNode } from './sqlite-node.js';
 
-  const [id, directory, address, httpAddress] = process.argv.slice(2);
+  const [nodeName, directory, address, httpAddress] = process.argv.slice(2);
   const transport = await newTCPTransport(address, null, 3, 10_000);
-  const { raft, fsm, execute, query } = await startNode(id, directory, transport);
+  const { id, raft, fsm, execute, query } = await startNode(nodeName, directory, transport);
   let backup;
   const operations = {
     execute,
     query,
+    id: () => id,
     bootstrap: (servers) => raft.bootstrapCluster({ servers }),
     isLeader: () => raftStateToString(raft.state()) === 'Leader',
     term: () => raft.currentTerm(),
@@ -62,25 +63,28 @@ const countTo = (limit: number) =>
   `WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < ${limit})`;
 
 class Server {
-  readonly id: string;
+  /** Empty until the server has started. */
+  id = '';
   readonly address: string;
   readonly directory: string;
+  readonly #name: string;
   readonly #project: string;
   readonly #httpAddress: string;
   #program: Program | null = null;
 
-  constructor(project: string, id: string, address: string, httpAddress: string) {
-    this.id = id;
+  constructor(project: string, name: string, address: string, httpAddress: string) {
+    this.#name = name;
     this.address = address;
-    this.directory = join(project, id);
+    this.directory = join(project, name);
     this.#project = project;
     this.#httpAddress = httpAddress;
   }
 
   async start(): Promise<void> {
-    const args = [this.id, this.directory, this.address, this.#httpAddress];
+    const args = [this.#name, this.directory, this.address, this.#httpAddress];
     this.#program = startProgram(join(this.#project, 'server.js'), args);
     await this.#program.waitForOutput('listening');
+    this.id = await this.request('id');
   }
 
   async kill(): Promise<void> {
@@ -112,8 +116,8 @@ class Cluster {
     this.#project = project;
   }
 
-  async add(id: string): Promise<Server> {
-    const server = new Server(this.#project, id, await freeAddress(), await freeAddress());
+  async add(name: string): Promise<Server> {
+    const server = new Server(this.#project, name, await freeAddress(), await freeAddress());
     await server.start();
     this.servers.push(server);
     return server;

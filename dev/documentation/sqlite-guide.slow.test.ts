@@ -45,6 +45,7 @@ async function run(...args: string[]): Promise<string> {
 const runScript = (script: string) => run('--input-type=module', '--eval', PRELUDE + script);
 
 it('prints the documented totals, and rebuilds a missing database', async () => {
+  await run('bootstrap.js');
   expect(await run('sqlite-main.js')).toBe('5\n');
   expect(await run('sqlite-main.js')).toBe('10\n');
   await rm(join(cwd, 'data/state.db'));

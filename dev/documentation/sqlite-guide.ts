@@ -13,7 +13,7 @@ export function sqliteProject(): string {
   const directory = userDirectory();
   writeFileSync(join(directory, 'package.json'), JSON.stringify({ type: 'module' }));
   for (const text of readCodeBlocks('docs/guides/worker-threads.md', 'js')) {
-    const name = /^\/\/ (sqlite-\w+\.js)\n/.exec(text)?.[1];
+    const name = /^\/\/ (sqlite-\w+\.js|bootstrap\.js)\n/.exec(text)?.[1];
     if (name !== undefined) writeFileSync(join(directory, name), text);
   }
   return directory;

@@ -88,8 +88,10 @@ function exampleFiles(guide: string, language: Setup['language']): Record<string
 /** Runs the example twice, so that the second snapshot is built on top of the first. */
 export async function checkWorkerGuide(consumerFolder: string, setup: Setup): Promise<void> {
   const guidePath = join(consumerFolder, 'node_modules/quorate', GUIDE);
+  const guide = await readFile(guidePath, 'utf8');
   const files = {
-    ...exampleFiles(await readFile(guidePath, 'utf8'), setup.language),
+    ...exampleFiles(guide, setup.language),
+    'bootstrap.mjs': codeBlock(guide, 'bootstrap.js'),
     'package.json': JSON.stringify({ type: setup.packageType }),
     'vitest.config.mjs': 'export default {};',
     'main.test.mjs': "it('runs the example', () => import('./main.mjs'));",
@@ -99,6 +101,7 @@ export async function checkWorkerGuide(consumerFolder: string, setup: Setup): Pr
 
   const env = { ...process.env, FORCE_COLOR: undefined, NO_COLOR: '1' };
   const options = { cwd, env, timeout: TIMEOUT_MS };
+  await run(process.execPath, ['bootstrap.mjs'], options);
   for (const expected of [/^5$/m, /^10$/m]) {
     const { stdout } = await run(process.execPath, RUNNER_ARGUMENTS[setup.runner], options);
     assert.match(stdout, expected);
