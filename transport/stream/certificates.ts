@@ -141,29 +141,38 @@ export function isMemberChain(chain: readonly X509Certificate[], known: TrustedC
   return false;
 }
 
-/** Parses a PEM certificate chain and its CAs. Throws if a certificate is malformed. */
+/** Returns the signer that expires last, because a CA renewed with the same key may appear twice. */
+function findSigner(
+  certificate: X509Certificate,
+  candidates: readonly X509Certificate[],
+): X509Certificate | undefined {
+  return candidates
+    .toSorted((a, b) => expiryMs(b) - expiryMs(a))
+    .find(({ publicKey }) => certificate.verify(publicKey));
+}
+
+/**
+ * Parses a PEM certificate chain and its CAs. Throws if a certificate is malformed.
+ *
+ * Only the certificates that a handshake verifies count. Like OpenSSL, this prefers a configured CA
+ * to a presented one, and ignores the presented ones once it has reached a configured CA.
+ */
 export function parseChain(cert: string, caPEM: string): Chain {
   const own = new X509Certificate(cert);
   const presented = parseCertificates(cert);
-  // A CA renewed with the same key may appear twice; use the one that expires last.
-  const cas = parseCertificates(caPEM).sort((a, b) => expiryMs(b) - expiryMs(a));
-  const signers: X509Certificate[] = [];
-  let signer = cas.find((ca) => isSignedBy(presented, [ca]));
-  while (signer !== undefined && !signers.includes(signer)) {
-    signers.push(signer);
-    const signed = [signer];
-    signer = cas.find((ca) => isSignedBy(signed, [ca]));
+  const cas = parseCertificates(caPEM);
+  const path = new Map<string, X509Certificate>();
+  let isTrusted = false;
+  let next: X509Certificate | undefined = own;
+  while (next !== undefined && !path.has(next.fingerprint256)) {
+    path.set(next.fingerprint256, next);
+    const ca = findSigner(next, cas);
+    if (ca !== undefined) isTrusted = true;
+    next = isTrusted ? ca : findSigner(next, presented);
   }
-  // A CA may be both presented and configured.
-  const distinct = new Map([own, ...presented, ...signers].map((one) => [one.fingerprint256, one]));
-  const all = [...distinct.values()].sort((a, b) => expiryMs(a) - expiryMs(b));
+  const all = [...path.values()].sort((a, b) => expiryMs(a) - expiryMs(b));
   const [firstToExpire = own] = all;
-  return {
-    own,
-    firstToExpire,
-    expiries: all.map(certificateExpiry),
-    isTrusted: signers.length > 0,
-  };
+  return { own, firstToExpire, expiries: all.map(certificateExpiry), isTrusted };
 }
 
 /** Returns why a member with the same CAs would reject this chain, or `null` if it is valid. */

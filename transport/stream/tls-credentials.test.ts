@@ -37,6 +37,17 @@ async function expectConnects(caller: TLSStreamLayer, server: TLSStreamLayer): P
 }
 
 describe('TLS credentials', () => {
+  it('reports an expired cross-signed CA only if the handshake depends on it', async () => {
+    const cert = `${member.cert}\n${(await untrustedCA.crossSign(trustedCA, -1)).pem}`;
+    const layer = await newLayer({ cert });
+    const plain = await newLayer();
+    await expectConnects(plain, layer);
+    expect(layer.certificateExpiry).toEqual(plain.certificateExpiry);
+    await expect(newLayer({ cert, ca: untrustedCA.pem })).rejects.toThrow(
+      'has not expired, got CN=ours, signed by CN=theirs',
+    );
+  });
+
   it('uses rotated credentials for new connections', async () => {
     const a = await newLayer();
     const b = await newLayer();
