@@ -154,8 +154,9 @@ describe('a corrupt block', () => {
       expect.stringContaining(`data.mdb, indexes ${range}: `),
       expect.stringMatching(/^do: Do not start/),
       expect.stringMatching(/^do: If this is the only voter/),
-      expect.stringMatching(/^do: If a majority/),
-      expect.stringMatching(/^do: Otherwise.*quorate reset/s),
+      expect.stringMatching(/^do: If the other intact voters are not a majority/),
+      expect.stringMatching(/^do: Otherwise.*#reset-a-server/),
+      expect.stringContaining('new ID'),
     ]);
     await expect(start('a')).rejects.toMatchObject({
       code: 'ERR_STORE_CORRUPT',

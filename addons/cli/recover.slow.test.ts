@@ -169,7 +169,7 @@ describe('quorate recover', () => {
     expect(unchanged.raft.clusterID()).toBe(oldID);
     await unchanged.stop();
     const steps = new RegExp(
-      `^0: .*their OLD data.*1\\. start this server.*reset DIR --accept-data-loss ${oldID}".*without bootstrapCluster`,
+      `^0: .*old cluster ID: ${oldID}.*new ID.*their OLD data.*#recovering-from-quorum-loss`,
       's',
     );
     expect(await run('a', [], 'c, b')).toMatch(steps);
@@ -184,7 +184,7 @@ describe('quorate recover', () => {
     expect((await reset('a')).err).toMatch(/^refused: .*needs no reset: start it/s);
     expect((await reset('b')).code).toBe(0);
     expect((await reset('b')).out).toMatch(
-      /nothing was reset.*check the path.*--map.*without bootstrapCluster/s,
+      /nothing was reset.*check the path.*new ID.*--map.*will not bootstrap/s,
     );
   });
 

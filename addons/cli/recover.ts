@@ -10,8 +10,8 @@ import {
   readRecord,
   writeRecord,
 } from '../../raft/internal.ts';
-import { labelAdvice, procedure } from '../admin/diagnosis/advice.ts';
-import type { Advice } from '../admin/diagnosis/diagnosis-types.ts';
+import { labelAdvice, NEW_ID_ADVICE } from '../admin/diagnosis/advice.ts';
+import { RUNBOOKS } from '../admin/runbooks.ts';
 import { findDataPaths } from '../admin/stored/data-paths.ts';
 import { CLUSTER_NAME } from '../replica/peers/cluster-name.ts';
 import type { ConnectionFlags } from './connection.ts';
@@ -64,46 +64,15 @@ const WITH_DATABASE = [
   'do: keep the database of this server; the others get new ones after their reset',
 ];
 
-const ADD_NODES = `add each of the other servers with "${QUORATE} members add ADDRESS ID NEW-ADDRESS"`;
-
-/** Passing the old cluster ID makes `reset` reject a server that has joined the new cluster. */
-function nextSteps(oldID: string, isReplica: boolean): Advice {
-  const reset = `${QUORATE} reset DIR${oldID === '' ? '' : ` --accept-data-loss ${oldID}`}`;
-  const configureReplicas = [
-    'check that this replica has the option peers or discover.expect',
-    'set bootstrap: false on all replicas',
-    'restart any empty replica that is running without that setting, because it could bootstrap a second cluster',
-  ];
-  return procedure('never start the other servers on their OLD data. To complete the recovery', [
-    ...(isReplica ? configureReplicas : []),
-    'start this server',
-    `continue only when "${QUORATE} status ADDRESS" shows this server as the leader, and your data is there`,
-    'stop every other server that still has OLD data',
-    `only on the servers with OLD data, run "${reset}"`,
-    ...(isReplica
-      ? [
-          'start the replicas that are down. Empty replicas may keep running: they join automatically and need no reset',
-        ]
-      : ['start the other servers without bootstrapCluster', ADD_NODES]),
-  ]);
-}
+const NEXT_STEP = `never start the other servers on their OLD data. Before you start this server, continue with ${RUNBOOKS.quorumLoss}`;
+const NEXT_STEP_FOR_COPY = `leave the original cluster alone, and continue with ${RUNBOOKS.copiedVolumes}`;
+const DISABLE_BOOTSTRAP =
+  'set bootstrap: false on all replicas, or the empty ones could bootstrap a second cluster';
 
 const COPY_WARNING = [
   'not checked: whether the original cluster is running, and whether another copy is newer',
   `warning: if this directory is a member's own and not a copy, starting it causes split brain. In that case, first run "${QUORATE} recover DIR --cancel"`,
 ];
-
-/** The original cluster has the same old cluster ID, so these steps must name only the copies. */
-function nextStepsForCopy(oldID: string, isReplica: boolean): Advice {
-  const reset = `${QUORATE} reset DIR --copy --accept-data-loss ${oldID || 'unknown'}`;
-  return procedure('leave the original cluster alone. To start the new cluster', [
-    'give the new servers only their own addresses',
-    `give the other new servers empty directories. If they have copies, run "${reset}" on each copy`,
-    ...(isReplica
-      ? ['set bootstrap: false on the new replicas', 'start the new replicas']
-      : ['start all new servers without bootstrapCluster', ADD_NODES]),
-  ]);
-}
 
 function describe({ member: { id, address, suffrage }, status }: MemberResponse): string {
   if (isError(status)) {
@@ -213,8 +182,13 @@ async function request(
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false, acceptLossAfter });
   const outcome = hasDatabase ? WITH_DATABASE : [`ok: ${NEW_CLUSTER}`];
   const isReplica = (await readRecord(stores.stable, CLUSTER_NAME)) !== '';
-  const steps = (flags.copy ? nextStepsForCopy : nextSteps)(survivor.clusterID, isReplica);
-  for (const line of [...outcome, labelAdvice(steps)]) terminal.print(line);
+  const advice = [
+    isReplica ? DISABLE_BOOTSTRAP : NEW_ID_ADVICE,
+    flags.copy ? NEXT_STEP_FOR_COPY : NEXT_STEP,
+  ];
+  for (const line of [...outcome, `old cluster ID: ${name}`, ...advice.map(labelAdvice)]) {
+    terminal.print(line);
+  }
   return others;
 }
 

@@ -1,8 +1,8 @@
 import { type NodeStatus, type Server, ServerSuffrage } from '../../index.ts';
-import { QUORATE } from '../../internal/text.ts';
 import { isError } from '../../internal/type-guards.ts';
 import type { DataLoss } from '../../raft/internal.ts';
 import { WAITING } from '../admin/empty-status.ts';
+import { RUNBOOKS } from '../admin/runbooks.ts';
 
 /** The state in a stopped server's directory. `id` is empty if it is not recorded. */
 export type Survivor = Pick<
@@ -33,7 +33,7 @@ function compareLogs(one: Survivor, other: Survivor): number {
 }
 
 function rejoinAdvice({ loss }: Survivor): string {
-  return loss ? `run "${QUORATE} reset DIR" on this server` : 'start this server normally';
+  return loss ? `reset this server by following ${RUNBOOKS.reset}` : 'start this server normally';
 }
 
 /** Returns the reason this member's status rules out recovery, or `null`. */
@@ -41,8 +41,8 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
   const { id, clusterID, leader, lastIndex, lastTerm } = status;
   if (!isSameCluster(survivor, status)) {
     return (
-      `${id} belongs to another cluster, ${clusterID}: if it was recovered, join it after ` +
-      `"${QUORATE} reset DIR"; otherwise stop it`
+      `${id} belongs to another cluster, ${clusterID}: if it was recovered, do not recover again, ` +
+      `but finish ${RUNBOOKS.quorumLoss}; otherwise stop it`
     );
   }
   if (leader !== '')

@@ -105,7 +105,7 @@ describe('verify', () => {
     const { isGood, lines } = await verify(directory);
     expect([isGood, lines.length]).toEqual([false, 7]);
     expect(lines[2]).toMatch(/^bad: .*data\.mdb, indexes 51 to 100: .*expected checksum/);
-    expect(lines.at(-1)).toMatch(/^do: .*quorate reset.*addVoter/s);
+    expect(lines.slice(-2).join()).toMatch(/^do: .*#reset-a-server.*new ID/s);
   });
 
   it("reads a killed node's WAL store and reports corruption in it", async () => {
@@ -177,7 +177,7 @@ describe('verify', () => {
     await store(range(1, 5));
     await corrupt(dataFile(), utf8('quorate lmdb 3'));
     expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 3"/m);
-    expect(await text()).toMatch(/^do: Do not start the server on this data\..*quorate reset/ms);
+    expect(await text()).toMatch(/^do: Do not start the server on this data\..*#reset-a-server/ms);
   });
 
   it('detects a corrupt tracked index list, which prevents the store from opening', async () => {
@@ -315,7 +315,7 @@ describe('verify', () => {
     const id = await snapshot(7, 1);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'state of 8');
     expect(await text()).toMatch(/bad: .*state\.bin: expected checksum/);
-    expect(await text()).toMatch(/do: Do not start .*quorate reset/s);
+    expect(await text()).toMatch(/do: Do not start .*#reset-a-server/s);
     await snapshot(4, 1);
     expect(await text()).toMatch(/do: No writes are lost, because the log still has those entries/);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'short');

@@ -34,7 +34,7 @@ it(`replaces a Raft node's corrupt data by following ${RUNBOOK}`, async () => {
   const { code, out } = await quorate(verify);
   expect(code).toBe(1);
   expect(out).toMatch(/^bad: .*index 3: log 3 is corrupt on disk/m);
-  expect(out).toMatch(/^do: .*quorate reset.*addVoter/ms);
+  expect(out).toMatch(/^do: .*#reset-a-server.*new\s+ID/ms);
   expect(await quorate(reset)).toMatchObject({ code: 0 });
   await start('c');
   expect(await quorate([...add, '--yes'])).toMatchObject({ code: 0 });

@@ -8,12 +8,20 @@ export const ASIDE_ADVICE =
   'if a reset left `aside` in the data directory, move it to another disk, or delete it if the ' +
   'other servers have all your data';
 
+/** The warning for every message that can lead to starting a Raft node without its data. */
+export const NEW_ID_ADVICE =
+  'give a Raft node that lost its data a new ID. Under its old ID, it can make the cluster lose ' +
+  'acknowledged writes';
+
 /** Creates a step. `text` must describe `actions` and identify `servers`. */
 export function step(text: string, actions: readonly Action[], servers: readonly ServerID[]): Step {
   return { text, actions, servers };
 }
 
-/** Creates advice that is displayed as numbered steps under its precondition and warnings. */
+/**
+ * Creates advice that is displayed as numbered steps under its precondition and warnings. Use it
+ * only for steps on one server, and cite a runbook for anything else.
+ */
 export function procedure(
   precondition: string,
   substeps: readonly string[],
@@ -50,11 +58,6 @@ export function cliInvocation(...words: readonly string[]): string {
   return `\`${QUORATE} ${words.map(shellQuote).join(' ')}\``;
 }
 
-/** Formats the CLI invocation that adds a server through the leader at address `leader`. */
-export function addMemberInvocation(leader: string, { id, address }: ServerView): string {
-  return cliInvocation('members', 'add', leader, id, address);
-}
-
 /** Advice for removing a lost member; empty if there is no leader. */
 export function removalAdvice({ leader }: ClusterView, { id }: ServerView): Advice[] {
   if (leader === null) return [];
@@ -66,29 +69,4 @@ export function removalAdvice({ leader }: ClusterView, { id }: ServerView): Advi
       [id],
     ),
   ];
-}
-
-/**
- * Advice for restarting a server with an empty directory. A Raft node must be removed first,
- * because it forgets its votes. Empty if there is no leader, because the server may hold the last
- * copy of the data.
- */
-export function replacementAdvice(
-  { leader, reference }: ClusterView,
-  server: ServerView,
-): Advice[] {
-  const { id } = server;
-  if (leader === null) return [];
-  const goal = `replace ${id}`;
-  const reset = [`stop ${id}`, `run ${cliInvocation('reset', 'DIR')} there`];
-  if (reference?.isReplica)
-    return [procedure(goal, [...reset, `start ${id}: it joins automatically`], ['reset'], [id])];
-  const [remove, add] =
-    leader.status === null
-      ? [`remove ${id} on ${leader.id}`, `add ${id} again`]
-      : [
-          `run ${cliInvocation('members', 'remove', leader.address, id)}`,
-          `run ${addMemberInvocation(leader.address, server)}`,
-        ];
-  return [procedure(goal, [remove, ...reset, `start ${id} without bootstrapCluster`, add])];
 }

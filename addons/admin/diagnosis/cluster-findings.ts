@@ -1,5 +1,6 @@
 import { humanizeCount, humanizeDuration } from '../../../internal/text.ts';
-import { addMemberInvocation, cliInvocation, procedure, step } from './advice.ts';
+import { RUNBOOKS } from '../runbooks.ts';
+import { cliInvocation, step } from './advice.ts';
 import {
   byNewestLog,
   type ClusterView,
@@ -51,36 +52,18 @@ function recoveryAdvice({ servers, clusterID }: ClusterView): Advice[] {
   }
   const survivor = survivorOf(servers);
   if (!survivor?.status) {
-    return [
-      'if all data is permanently lost, restore a backup: see docs/operations/backup-and-restore.md',
-    ];
+    return [`if all data is permanently lost, restore a backup: see ${RUNBOOKS.allDataLost}`];
   }
-  const { id, address, status: newest } = survivor;
+  const { id, status: newest } = survivor;
   const others = servers.filter((one) => one.isMember && one !== survivor);
-  // By then empty replicas have joined as voters, so stopping them would lose the quorum again.
-  const rejoin = newest.isReplica
-    ? [
-        'start the replicas that are down. Empty replicas may keep running, and will join automatically',
-      ]
-    : [
-        `start ${namesOf(others)} without bootstrapCluster`,
-        ...others.map((other) => `run ${addMemberInvocation(address, other)}`),
-      ];
   const unobserved = others.filter(isUnobserved);
-  const check = `check ${namesOf(unobserved)} first, and do not continue if an unreachable server is still running: it may have a newer log`;
+  const check = `check ${namesOf(unobserved)} first, and do not recover while an unreachable server is still running: it may have a newer log`;
   return [
-    procedure(
+    ...(unobserved.length > 0 ? [check] : []),
+    step(
       `ONLY if the missing servers are permanently lost, recover from ${id}, which has the newest log of the ` +
-        `reachable servers. Writes after entry ${humanizeCount(newest.lastIndex)} will be lost`,
-      [
-        'read docs/operations/disaster-recovery.md#recovering-from-quorum-loss',
-        ...(unobserved.length > 0 ? [check] : []),
-        `stop ${id}`,
-        `run ${cliInvocation('recover', 'DIR')} on its data directory`,
-        `start ${id}, as recover instructs`,
-        'reset only the servers that still have OLD data, as recover instructs',
-        ...rejoin,
-      ],
+        `reachable servers. Writes after entry ${humanizeCount(newest.lastIndex)} will be lost. ` +
+        `Follow ${RUNBOOKS.quorumLoss}`,
       ['recover'],
       [id, ...idsOf(newest.isReplica ? unobserved : others)],
     ),
@@ -122,11 +105,10 @@ function conditionalRecovery(cluster: ClusterView): Advice[] {
   const premise =
     'ONLY if you have confirmed that the missing servers and their disks are permanently lost';
   const survivor = survivorOf(servers);
-  if (survivor === undefined)
-    return [`${premise}, restore a backup: see docs/operations/backup-and-restore.md`];
+  if (survivor === undefined) return [`${premise}, restore a backup: see ${RUNBOOKS.allDataLost}`];
   return [
     step(
-      `${premise}, follow docs/operations/disaster-recovery.md#recovering-from-quorum-loss. ` +
+      `${premise}, follow ${RUNBOOKS.quorumLoss}. ` +
         `Of the reachable servers, ${survivor.id} has the newest log`,
       ['follow-runbook'],
       [survivor.id],
@@ -182,7 +164,8 @@ function notBootstrapped({ reference }: ClusterView): Finding {
     id: '',
     cause: 'No reachable server has data.',
     advice: [
-      'if there was data, start the servers on their old directories, or see docs/operations/backup-and-restore.md',
+      'if the cluster has other servers, query one of them first',
+      `if there was data, start the servers on their old directories, or see ${RUNBOOKS.allDataLost}`,
       bootstrapAdvice,
     ],
   };

@@ -341,7 +341,7 @@ it('advises recovery last, choosing the survivor by latest term rather than long
     five,
   );
   expect(advice).toMatch(
-    /start c or b2 or c2 with the old data.*\nONLY if .* will be lost:\n.*\n2\. stop b\n3\. run/,
+    /start c or b2 or c2 with the old data.*\nONLY if .* recover from b,.* will be lost/,
   );
   expect(advice).toContain('#recovering-from-quorum-loss');
   expect(advice).not.toContain('members remove');
@@ -368,36 +368,36 @@ it('does not advise starting a server with old data alongside a recovered cluste
     clusterFixture({}, MEMBERS.slice(0, 1), { a: { replica } }),
   ).findings;
   expect(finding?.advice.map(adviceText).join('\n')).toMatch(
-    /recovered.*reset DIR --accept-data-loss OLD-CLUSTER-ID.* b and c\nstart b and c/,
+    /recovered.*do not start b and c on old data.*#recovering-from-quorum-loss.*\nstart b and c/,
   );
 });
 
-it('advises keeping empty replicas running and not bootstrapping Raft nodes after recovery', () => {
-  const replicas = adviceOf({ a: LEADERLESS, b: NO_DATA, c: NO_DATA });
-  expect(replicas).toMatch(/only the servers that still have OLD data.*\n.*may keep running/);
-  expect(replicas).not.toMatch(/stop [bc]/);
-  const majority = {
-    a: { ...LEADERLESS, ...RAFT_NODE },
-    b: CONNECTION_REFUSED,
-    c: CONNECTION_REFUSED,
-  };
-  expect(adviceOf(majority)).toContain('start b, c without bootstrapCluster');
-  expect(adviceOf({ all: RAFT_NODE, c: EMPTY_RAFT_NODE })).toContain(
-    'start c without bootstrapCluster',
-  );
+it('leaves the steps of a recovery to the runbook', () => {
+  const advice = adviceOf({ a: LEADERLESS, b: NO_DATA, c: NO_DATA });
+  expect(advice).toMatch(/recover from a.*will be lost.*#recovering-from-quorum-loss/);
+  expect(advice).not.toMatch(/stop [bc]|new ID|quorate (recover|reset)/);
 });
 
-it('advises waiting for an empty replica, but removing and re-adding an empty Raft node', () => {
+it('advises waiting for an empty replica, but a new ID for an empty Raft node', () => {
   expect(adviceOf({ c: NO_DATA })).toMatch(/^wait: it joins automatically/);
-  expect(adviceOf({ all: RAFT_NODE, c: EMPTY_RAFT_NODE })).toMatch(
-    /remove \S+ c`\n(.*\n){3}.*members add/,
+  const replace = /if c ever had data, stop it, and follow \S+#a-disk-is-lost\n.*new ID/;
+  const changes = { all: RAFT_NODE, c: EMPTY_RAFT_NODE };
+  expect(adviceOf(changes)).toMatch(replace);
+  expect(adviceOf({ ...changes, a: LEADERLESS, b: CONNECTION_REFUSED })).toMatch(replace);
+  expect(adviceOf({ ...changes, a: EMPTY_RAFT_NODE, b: EMPTY_RAFT_NODE })).not.toContain('stop');
+});
+
+it.each([
+  ['is empty', EMPTY_RAFT_NODE],
+  ['has data', RAFT_NODE],
+])('allows the old ID only on the original directory if a WRONG ID node %s', (_, status) => {
+  expect(adviceOf({ all: RAFT_NODE, c: { ...status, id: 'x' } })).toMatch(
+    /^if c lost its data.*#a-disk-is-lost\n.*new ID.*\nonly if .* original data directory of c, restart/,
   );
-  const majority = {
-    a: { ...LEADERLESS, ...RAFT_NODE },
-    b: EMPTY_RAFT_NODE,
-    c: CONNECTION_REFUSED,
-  };
-  expect(adviceOf(majority)).toContain('members add 10.0.0.1:7400 c 10.0.0.3:7400');
+});
+
+it('does not advise a new ID for a replica', () => {
+  expect(adviceOf({ c: { ...NO_DATA, id: 'x' } })).not.toContain('new ID');
 });
 
 it('suggests checking the network when a replica fails to join', () => {
@@ -415,7 +415,7 @@ it('suggests checking the network when a replica fails to join', () => {
 
 it('names the entry to skip, and shell-quotes server IDs in advice', () => {
   expect(adviceOf({ a: lost(APPLY_ERROR), c: CONNECTION_REFUSED })).toContain(
-    "skipEntries: ['7@2:0a1b2c3d']",
+    'applied entry 7@2:0a1b2c3d, fix apply() or skip',
   );
   const members = MEMBERS.map((one) => (one.id === 'c' ? { ...one, id: 'c;ls' } : one));
   expect(adviceOf({ 'c;ls': CONNECTION_REFUSED }, members)).toContain(
@@ -465,7 +465,7 @@ it('advises stopping a diverged server before a snapshot overwrites it', () => {
 });
 
 it('warns that an unreachable server may have a newer log than the survivor', () => {
-  expect(adviceOf({ ...MINORITY, b: CONNECTION_REFUSED })).toContain('2. check c first');
+  expect(adviceOf({ ...MINORITY, b: CONNECTION_REFUSED })).toContain('check c first');
 });
 
 it('points to the certificates, not the network, if the leader fails a TLS handshake', () => {

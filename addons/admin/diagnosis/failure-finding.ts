@@ -1,6 +1,7 @@
 import type { NodeFailure } from '../../../index.ts';
 import type { RaftErrorCode } from '../../../internal/raft-error.ts';
-import { ASIDE_ADVICE, cliInvocation, procedure, step } from './advice.ts';
+import { RUNBOOKS } from '../runbooks.ts';
+import { ASIDE_ADVICE, cliInvocation, step } from './advice.ts';
 import type { Advice, Finding } from './diagnosis-types.ts';
 
 const CORRUPTION_CODES: ReadonlySet<string> = new Set<RaftErrorCode>([
@@ -29,8 +30,6 @@ export interface StoppedServer {
 }
 
 function applyAdvice(id: string, name: string, entry: string): Advice[] {
-  const setting = entry === '' ? '[the text after entry= in the log]' : `['${entry}']`;
-  const batch = 'to find the entry in the batch, start one server once with `maxAppendEntries: 1`';
   return [
     step(
       `if any server has ever applied this entry (the others still accept writes, or only a new release fails): ` +
@@ -38,16 +37,8 @@ function applyAdvice(id: string, name: string, entry: string): Advice[] {
       ['start'],
       [id],
     ),
-    procedure('only if no server has ever applied it', [
-      'fix apply(): it must return an error for this command, not throw',
-      'install that code on all servers',
-      'start them',
-    ]),
-    procedure('alternatively, and only if no server has ever applied it, skip the entry', [
-      ...(entry === '' ? [batch] : []),
-      `set \`skipEntries: ${setting}\` in the \`config\` of every server`,
-      'start all servers',
-    ]),
+    `only if no server has ever applied ${entry === '' ? 'it' : `entry ${entry}`}, fix apply() or ` +
+      `skip the entry: follow ${RUNBOOKS.applyThrows}`,
   ];
 }
 
@@ -84,7 +75,7 @@ export function knownFailureFinding({
     advice.push(
       `if verify finds nothing, start ${name} with the database that belongs to this directory`,
       step(
-        `if verify finds nothing and that database is lost, run ${cliInvocation('reset', directory)}`,
+        `if verify finds nothing and that database is lost, follow ${RUNBOOKS.reset}`,
         ['reset'],
         [id],
       ),

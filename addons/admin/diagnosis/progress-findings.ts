@@ -1,5 +1,6 @@
 import { humanizeCount, humanizeDuration } from '../../../internal/text.ts';
 import { majorityOf } from '../../autopilot/failure-tolerance.ts';
+import { RUNBOOKS } from '../runbooks.ts';
 import { cliInvocation, step, withLeader } from './advice.ts';
 import type { Finding, Problem } from './diagnosis-types.ts';
 import { failureText } from './failure-finding.ts';
@@ -143,7 +144,6 @@ export function missingVoters({ servers, counts, writes, leader }: ProgressView)
   const option = absent.length > 0 ? 'peers' : 'discover.expect';
   const stopped = absent.filter((id) => !servers.some((one) => one.id === id && one.status));
   const who = stopped.join(' and ') || 'the missing replicas';
-  const reset = cliInvocation('reset', 'DIR', '--accept-data-loss', 'OLD-CLUSTER-ID');
   const start =
     absent.length > 0 && stopped.length === 0
       ? `follow the advice for ${absent.join(' and ')}`
@@ -160,7 +160,8 @@ export function missingVoters({ servers, counts, writes, leader }: ProgressView)
     ...(stopped.length > 0 || absent.length === 0
       ? [
           step(
-            `if this cluster was recovered or restored, first run ${reset} on any old data of ${who}`,
+            `if this cluster was recovered or restored, do not start ${who} on old data. First finish ` +
+              `${RUNBOOKS.quorumLoss} or ${RUNBOOKS.restoreReplicas}`,
             ['reset-old-data'],
             stopped,
           ),

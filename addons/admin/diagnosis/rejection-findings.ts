@@ -1,5 +1,6 @@
 import { humanizeDuration } from '../../../internal/text.ts';
 import { REJECTION_WINDOW_MS, type RejectedPeer } from '../../../raft/internal.ts';
+import { RUNBOOKS } from '../runbooks.ts';
 import { cliInvocation, procedure, step } from './advice.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
 import type { Finding, Problem } from './diagnosis-types.ts';
@@ -15,7 +16,7 @@ export function divergence({ reference }: ClusterView, { id, address }: ServerVi
       procedure(`keep the data directory of ${id}, and save its writes`, [
         `back up ${id} first: ${cliInvocation('backup', address, 'FILE', '--stale')}`,
         `stop ${id}, because the leader's next snapshot can overwrite its data`,
-        'follow docs/operations/troubleshooting.md#a-server-has-diverged',
+        `follow ${RUNBOOKS.divergedLog}`,
       ]),
     ],
   };
@@ -41,8 +42,7 @@ function rejection(rejecter: ServerView, { id, address, reason }: RejectedPeer):
     advice: [
       `inspect it: ${cliInvocation('status', address)}`,
       isForeign
-        ? 'both clusters may be accepting writes: keep all data, and follow ' +
-          'docs/operations/troubleshooting.md#cluster-id-mismatch'
+        ? `both clusters may be accepting writes: keep all data, and follow ${RUNBOOKS.clusterMismatch}`
         : step(
             `if ${id} was removed, stop it; if it should rejoin, check its network and read its log`,
             ['check-network', 'inspect'],

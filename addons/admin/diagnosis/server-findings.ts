@@ -1,10 +1,10 @@
 import { humanizeDuration } from '../../../internal/text.ts';
+import { RUNBOOKS } from '../runbooks.ts';
 import {
-  addMemberInvocation,
   cliInvocation,
+  NEW_ID_ADVICE,
   procedure,
   removalAdvice,
-  replacementAdvice,
   step,
   withLeader,
 } from './advice.ts';
@@ -101,11 +101,17 @@ function joinAdvice(leader: ServerView, { id }: ServerView): Step {
 function emptyServer(cluster: ClusterView, server: ServerView): Problem {
   const { id, status, follower } = server;
   const cause = `${id} is running, but its data directory is empty.`;
+  // An empty Raft node votes. If no server has data, the cluster may simply be new.
+  if (!status?.isReplica && cluster.reference?.hasData) {
+    const advice = [
+      `if ${id} ever had data, stop it, and follow ${RUNBOOKS.lostDisk}`,
+      NEW_ID_ADVICE,
+    ];
+    return { code: 'server-empty', cause, advice };
+  }
   // Without a leader, the cluster-level finding carries the advice.
   if (cluster.leader === null) return { code: 'server-empty', cause, advice: [] };
-  if (!status?.isReplica)
-    return { code: 'server-empty', cause, advice: replacementAdvice(cluster, server) };
-  const reason = follower?.failure ? failureText(follower.failure) : status.waitingFor;
+  const reason = follower?.failure ? failureText(follower.failure) : status?.waitingFor;
   return {
     code: 'server-empty',
     cause: `${id} is running without data, and has not joined${reason ? `: ${reason}` : ' yet'}.`,
@@ -122,21 +128,9 @@ function clusterMismatch(cluster: ClusterView, { id, address, response }: Server
     advice: [
       `inspect the other cluster: ${cliInvocation('status', address)}`,
       `if it belongs to another service, point ${address} back to this cluster's ${id}`,
-      procedure(
-        'otherwise, keep only one cluster. Each may have writes that the other lacks',
-        [
-          'choose the cluster to keep',
-          'send your clients only to that cluster',
-          'back up the other cluster',
-          "stop the other cluster's servers",
-          `run ${cliInvocation('reset', 'DIR')} on each stopped server`,
-          ...(cluster.reference?.isReplica
-            ? ['start those servers']
-            : [
-                'start those servers without bootstrapCluster',
-                `add each with ${cliInvocation('members', 'add')}`,
-              ]),
-        ],
+      step(
+        'otherwise, keep all data, because each cluster may have writes that the other lacks, ' +
+          `and follow ${RUNBOOKS.clusterMismatch}`,
         ['reset'],
         [id],
       ),
@@ -148,12 +142,18 @@ function addressTaken(cluster: ClusterView, server: ServerView): Problem {
   const { id, address, response } = server;
   const { clusterName = '', clusterID = '' } = response.kind === 'status' ? response.status : {};
   const name = clusterName || clusterID.slice(0, 8) || '(unnamed)';
+  // Raft clusters have no name, and a Raft node that lost its data has a new ID.
+  const mayBeSplitBrain = !cluster.reference?.isReplica && clusterName === '';
+  const splitBrain =
+    `if ${id} lost its data and was bootstrapped again, both clusters may be accepting writes: ` +
+    `keep all data, and follow ${RUNBOOKS.clusterMismatch}`;
   return {
     code: 'address-taken',
     cause: `${id} is not at ${address}: ${idIn(response)} of cluster ${name} responds there.`,
     advice: [
+      ...(mayBeSplitBrain ? [splitBrain] : []),
       procedure(
-        `leave that server as it is. To bring ${id} back`,
+        `${mayBeSplitBrain ? 'otherwise, ' : ''}leave that server as it is. To bring ${id} back`,
         ['check DNS and the ports', `start ${id} with its data`],
         ['check-links', 'start-with-data'],
         [id],
@@ -163,12 +163,40 @@ function addressTaken(cluster: ClusterView, server: ServerView): Problem {
   };
 }
 
+/**
+ * Only the operator knows whether the responder has the member's original data directory. Having
+ * data proves nothing, because the leader may already have sent it a snapshot.
+ */
+function idMismatch({ reference }: ClusterView, { id, address, response }: ServerView): Problem {
+  const actualID = idIn(response);
+  const lostData = [
+    `if ${id} lost its data or was reset, stop ${actualID}, and follow ${RUNBOOKS.lostDisk}`,
+    NEW_ID_ADVICE,
+  ];
+  const condition = reference?.isReplica
+    ? `if that is ${id} running under the wrong ID`
+    : `only if that server runs on the original data directory of ${id}`;
+  return {
+    code: 'server-id-mismatch',
+    cause: `${actualID} responds at ${address}, the address of ${id}.`,
+    advice: [
+      ...(reference?.isReplica ? [] : lostData),
+      step(`${condition}, restart it with the ID ${id}`, ['start'], [id]),
+      step(
+        `otherwise point ${address} back to ${id}: check DNS and the ports. See ${RUNBOOKS.serverMismatch}`,
+        ['check-links'],
+        [id],
+      ),
+    ],
+  };
+}
+
 function nonMember({ leader }: ClusterView, server: ServerView): Problem | null {
-  const { id, status } = server;
+  const { id, address, status } = server;
   if (leader === null) return null;
   const join = status?.isReplica
     ? joinAdvice(leader, server)
-    : step(addMemberInvocation(leader.address, server), [], [id]);
+    : step(cliInvocation('members', 'add', leader.address, id, address), [], [id]);
   const advice = [`if it was removed, stop ${id}`, { ...join, text: `if it is new, ${join.text}` }];
   const why = status?.waitingFor ? `: ${status.waitingFor}` : '';
   return { code: 'not-a-member', cause: `${id} is running, but is not a member${why}.`, advice };
@@ -212,22 +240,7 @@ function availabilityProblem(cluster: ClusterView, server: ServerView): Problem 
       };
     }
     case 'id-mismatch':
-      return {
-        code: 'server-id-mismatch',
-        cause: `${idIn(server.response)} responds at ${address}, the address of ${id}.`,
-        advice: [
-          step(
-            `if that is ${id} running under the wrong ID, restart it with the ID ${id}: it keeps its data`,
-            ['start'],
-            [id],
-          ),
-          step(
-            `otherwise point ${address} back to ${id}: check DNS and the ports`,
-            ['check-links'],
-            [id],
-          ),
-        ],
-      };
+      return idMismatch(cluster, server);
     default:
       return null;
   }

@@ -3,18 +3,25 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { printable, QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
-import { labelAdvice, procedure } from '../diagnosis/advice.ts';
+import { labelAdvice } from '../diagnosis/advice.ts';
 import type { Advice } from '../diagnosis/diagnosis-types.ts';
 import { CONFIRM_RESET } from '../requests/confirm-reset.ts';
 import { CHANGE_MEMBERS } from '../requests/members.ts';
 import type { AdminRequest } from '../requests/request.ts';
 import { STATUS } from '../requests/status.ts';
+import { RUNBOOKS } from '../runbooks.ts';
 import { type Owner, ownerOf, type StoredData } from './stored-data.ts';
 
 /** The placeholder for a cluster ID that is missing from the data. */
 const UNKNOWN = 'unknown';
 const STATUS_TIMEOUT_MS = 2000;
 const LEADER_TIMEOUT_MS = 15_000;
+
+const WITHOUT_MAJORITY = [
+  `if this is the only voter, follow ${RUNBOOKS.onlyVoter}`,
+  'if the other intact voters are not a majority, as in a cluster of two, do not reset this ' +
+    `server yet: follow ${RUNBOOKS.quorumLoss}`,
+];
 
 /** Sends an admin request. */
 export type SendAdminRequest = <Params, Result>(
@@ -96,13 +103,11 @@ function noLeader({ clusterID }: Owner, responses: StatusByAddress): RaftError {
       : `${other.id} was recovered or restored`;
   // The first case must come first: servers restarted with old data would revive the old cluster.
   const advice = [
-    `if ${isReplaced}, do not start any server with old data. Only in that case, ${acceptDataLoss}`,
-    'if this is the only voter, follow docs/operations/disaster-recovery.md#the-only-voter-is-corrupt',
-    `if a majority has lost its data, do not reset this server yet. See docs/operations/disaster-recovery.md#recovering-from-quorum-loss for "${QUORATE} recover"`,
-    procedure('otherwise', [
-      'start all other servers',
-      'try the reset again, with the --tls flags if the cluster uses TLS',
-    ]),
+    `if ${isReplaced}, do not start any server with old data. In that case, ${acceptDataLoss}`,
+    `if there are two clusters and you are giving up this one, follow ${RUNBOOKS.clusterMismatch}`,
+    ...WITHOUT_MAJORITY,
+    'otherwise, retry while the other members are running, with the --tls flags if the cluster ' +
+      `uses TLS. See ${RUNBOOKS.resetRefused}`,
   ];
   return new ResetRejectedError(
     `no leader of cluster ${clusterID} confirms that a majority has the data without this ` +
@@ -120,18 +125,16 @@ function newerRelease(what: string, name: string): RaftError {
     what,
     [
       'install that release, and keep the data',
-      procedure('only if no newer release has ever run here, treat the version field as corrupt', [
-        'continue only if the other servers accept writes without this one',
-        `add --accept-data-loss ${name}`,
-      ]),
+      'only if no newer release has ever run here, and the other servers accept writes without ' +
+        `this one, treat the version field as corrupt: add --accept-data-loss ${name}. See ${RUNBOOKS.resetRefused}`,
     ],
     name,
   );
 }
 
 /**
- * Gets the leader's confirmation. Also removes a Raft node, which would otherwise restart as a
- * voter without its log and vote history.
+ * Gets the leader's confirmation. Also removes a Raft node, because its ID is discarded with its
+ * data.
  */
 async function confirm(
   { id, clusterID }: Owner,
@@ -200,7 +203,7 @@ export async function allowReset(
     const advice = `if the other servers accept writes without this one, add --accept-data-loss ${UNKNOWN}`;
     throw new ResetRejectedError(
       'the data has no cluster ID, so no leader can confirm that a reset is safe',
-      advice,
+      [advice, ...WITHOUT_MAJORITY],
       UNKNOWN,
     );
   }

@@ -1,7 +1,7 @@
-import { QUORATE } from '../../../internal/text.ts';
 import { hasCode } from '../../../raft/internal.ts';
-import { procedure } from '../diagnosis/advice.ts';
+import { NEW_ID_ADVICE } from '../diagnosis/advice.ts';
 import type { Advice } from '../diagnosis/diagnosis-types.ts';
+import { RUNBOOKS } from '../runbooks.ts';
 
 /** The operator action that a finding requires. */
 export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release' | 'none';
@@ -35,32 +35,23 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
  * @param isReplica false if unknown: a corrupt replica store can look like a Raft node's
  */
 export function remedyAdvice(remedy: Remedy, isReplica: boolean): Advice[] {
-  const replace = procedure("Otherwise, replace this server's data", [
-    `With the other servers running, run "${QUORATE} reset DIR".`,
-    ...(isReplica
-      ? ['Start this replica. It joins automatically.']
-      : [
-          'Start this server. On a Raft node, do not call bootstrapCluster.',
-          `Raft nodes only: add the server with addVoter or "${QUORATE} members add".`,
-        ]),
-  ]);
+  const reset = [
+    `Otherwise, reset this server: follow ${RUNBOOKS.reset}.`,
+    ...(isReplica ? [] : [`Always ${NEW_ID_ADVICE}.`]),
+  ];
   const details: Record<Remedy, Advice[]> = {
     'replace-node': [
-      'If this is the only voter, follow docs/operations/disaster-recovery.md#the-only-voter-is-corrupt.',
-      `If a majority has lost its data, run "${QUORATE} recover DIR" on a server with intact data. If there is none, follow docs/operations/disaster-recovery.md#all-data-is-gone.`,
-      replace,
+      `If this is the only voter, follow ${RUNBOOKS.onlyVoter}.`,
+      `If the other intact voters are not a majority, as in a cluster of two, follow ${RUNBOOKS.quorumLoss}.`,
+      ...reset,
     ],
     'drop-snapshot': [
-      'If no other server can lead, follow docs/operations/disaster-recovery.md#start-without-a-corrupt-snapshot.',
-      replace,
+      `If the other intact voters are not a majority, follow ${RUNBOOKS.corruptSnapshot}.`,
+      ...reset,
     ],
     none: [],
     'newer-release': [
-      procedure('Only if no newer release has ever run here, treat the version field as corrupt', [
-        'Continue only if the other servers accept writes.',
-        `Run "${QUORATE} reset DIR" to see the cluster ID.`,
-        `Run "${QUORATE} reset DIR --accept-data-loss ID".`,
-      ]),
+      `Only if no newer release has ever run here, treat the version field as corrupt. See ${RUNBOOKS.newerRelease}.`,
     ],
   };
   return [REMEDIES[remedy], ...details[remedy]];

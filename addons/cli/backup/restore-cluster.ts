@@ -8,6 +8,7 @@ import { readArchiveFile } from '../../admin/archive/archive-file.ts';
 import { statusesOf } from '../../admin/diagnosis/status-responses.ts';
 import { IS_UNUSED, OPEN_UPLOAD, RESTORE, WRITE_UPLOAD } from '../../admin/requests/restore.ts';
 import { rechunk, STREAM_EXPIRY_MS } from '../../admin/requests/stream-slot.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 import type { Connection } from '../connection.ts';
 import { survey } from '../survey.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
@@ -25,16 +26,11 @@ import { isStream, withProgress } from './pipes.ts';
 
 const POLL_MS = 250;
 
-function stepsForReplicas(clusterID: string): string {
+function adviceForReplicas(clusterID: string): string {
   return `These are replicas: restoring them creates a new cluster.
-do: 1. check the backup, and continue only if this succeeds: ${QUORATE} inspect FILE
-    2. save the current state: ${QUORATE} backup ADDRESS OTHER-FILE
-    3. stop every replica
-    4. set bootstrap: false on every replica
-    5. on each of them, run: ${QUORATE} reset DIR --accept-data-loss ${clusterID || 'CLUSTER-ID'}
-    6. on one of them, run: ${QUORATE} restore FILE DIR
-    7. start all of them
-    8. wait until "${QUORATE} status ADDRESS" reports HEALTHY`;
+current cluster ID: ${printable(clusterID) || 'unknown'}
+do: check the backup before you stop any replica: ${QUORATE} inspect FILE
+do: follow ${RUNBOOKS.restoreReplicas}`;
 }
 
 /** Flags for restoring into a running cluster. */
@@ -51,7 +47,7 @@ function restoreRejected(reason: string, exit: Exit = Exit.Problem): Failure {
 
 async function findLeader(connection: Connection, address: string): Promise<IdentifiedServer> {
   const server = await identifyServer(connection, { id: '', address });
-  if (server.status.isReplica) throw restoreRejected(stepsForReplicas(server.status.clusterID));
+  if (server.status.isReplica) throw restoreRejected(adviceForReplicas(server.status.clusterID));
   const leader = await resolveLeader(
     connection,
     server,

@@ -1,16 +1,13 @@
 import { printable, QUORATE } from '../../../internal/text.ts';
 import { hasCode } from '../../../raft/internal.ts';
 import { readArchiveFile } from '../../admin/archive/archive-file.ts';
-import { labelAdvice, procedure } from '../../admin/diagnosis/advice.ts';
+import { labelAdvice } from '../../admin/diagnosis/advice.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 import { restoreReplica } from '../../replica/backup/restore-replica.ts';
 import { refusal } from '../terminal/exit.ts';
 import { inspect } from './inspect.ts';
 
-const NEXT_STEPS = procedure('to complete the restore', [
-  'reset any other replica that has old data',
-  'start all replicas',
-  `wait until "${QUORATE} status ADDRESS" reports HEALTHY`,
-]);
+const NEXT_STEP = `never start another replica on its old data. Continue with ${RUNBOOKS.restoreReplicas}`;
 
 /**
  * Verifies a replica backup and stages it in the empty `directory` for the next start. Throws a
@@ -44,6 +41,6 @@ export async function restoreDirectory(
       ? ['the backup is STALE: earlier writes and jobs may be affected too']
       : []),
     `ok: restored into ${directory}`,
-    labelAdvice(NEXT_STEPS),
+    labelAdvice(NEXT_STEP),
   ];
 }

@@ -3,8 +3,7 @@ import { join } from 'node:path';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { humanizeBytes, printable, QUORATE } from '../../../internal/text.ts';
 import { asError, DATABASES_RECORD, hasCode, readCheckpoint } from '../../../raft/internal.ts';
-import { labelAdvice, procedure } from '../../admin/diagnosis/advice.ts';
-import type { Advice } from '../../admin/diagnosis/diagnosis-types.ts';
+import { labelAdvice, NEW_ID_ADVICE } from '../../admin/diagnosis/advice.ts';
 import type { SendAdminRequest } from '../../admin/reset/allow-reset.ts';
 import {
   isMapBeingReset,
@@ -12,6 +11,7 @@ import {
   resetDirectory,
 } from '../../admin/reset/reset-directory.ts';
 import type { StoredData } from '../../admin/reset/stored-data.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 import { CLUSTER_NAME } from '../../replica/peers/cluster-name.ts';
 import { isBootstrapIncomplete } from '../../replica/reset/incomplete-bootstrap.ts';
 import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
@@ -28,20 +28,10 @@ interface ResetFlags extends ConnectionFlags {
   readonly copy?: boolean;
 }
 
-const START_REPLICA = 'start the replica: it will join and catch up from the other servers';
-const RESTORE_FIRST =
-  `if you restore a replica backup, run "${QUORATE} restore FILE DIR" before you start ` +
-  'any replica. Otherwise the replicas create an empty cluster, unless they have bootstrap: false';
-const START_ANY = [
-  'if no server has data left, as after resetting the only voter, follow ' +
-    'docs/operations/disaster-recovery.md#all-data-is-gone instead of starting this server',
-  'if this is a replica, start it; it joins automatically',
-  procedure('if this is a Raft node in a running cluster', [
-    `if it is still a member, remove it with "${QUORATE} members remove"`,
-    'start it without bootstrapCluster',
-    `add it with "${QUORATE} members add"`,
-  ]),
-];
+const NEXT_STEP =
+  'before you start this server, make sure that it will not bootstrap a new, empty cluster. ' +
+  `Continue with the runbook that you are following, or with ${RUNBOOKS.reset}`;
+const IF_LAST_COPY = `if no server has data left, do not start this one yet: follow ${RUNBOOKS.allDataLost}`;
 const OTHER_MAPS = 'if the server has a durableMap outside this directory, rerun with --map';
 const MAKE_ROOM =
   'if the disk cannot hold a second copy, move `aside` to another disk before you start this server';
@@ -122,10 +112,9 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
   const moved = (await Promise.all(movedTo.map(describeMove))).flat();
   if (moved.length > 0) preparation.push(MAKE_ROOM);
   const cleanup = moved.length > 0 ? [deletion] : [];
-  const steps: Advice[] = isReplica
-    ? [procedure('to bring this replica back', [...preparation, START_REPLICA, ...cleanup])]
-    : [...preparation, ...START_ANY, ...cleanup];
-  if (acceptDataLoss !== '') steps.unshift(RESTORE_FIRST);
+  const warnings = isReplica ? [] : [NEW_ID_ADVICE];
+  if (acceptDataLoss !== '') warnings.push(IF_LAST_COPY);
+  const steps = [...warnings, ...preparation, NEXT_STEP, ...cleanup];
   for (const line of [`ok: ${reason}`, ...moved]) terminal.print(printable(line));
   for (const step of steps) terminal.print(labelAdvice(step));
   await warnIfRootOwned(directory, terminal);

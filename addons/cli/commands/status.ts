@@ -6,6 +6,7 @@ import { nullIfMissing } from '../../../store/internal.ts';
 import { adviceText } from '../../admin/diagnosis/advice.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
 import type { Health } from '../../admin/diagnosis/diagnosis-types.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 import { isAddress } from '../../admin/stored/data-paths.ts';
 import {
   Connection,
@@ -23,7 +24,7 @@ import type { Terminal } from '../terminal/terminal.ts';
 import { addSubcommand, type Program } from './subcommand.ts';
 
 const WATCH_INTERVAL_MS = 1000;
-const IF_LOST = 'do: check the path, or see docs/operations/disaster-recovery.md#a-disk-is-lost';
+const IF_LOST = `do: check the path, or see ${RUNBOOKS.lostDisk}`;
 const EXITS: Record<Health, Exit> = {
   HEALTHY: Exit.Success,
   'AT RISK': Exit.Problem,

@@ -107,7 +107,7 @@ it('reports the diverged map key, with advice that repairs the replica', async (
   expect(out).toContain(`DIFFERENT  ${diverged} differs from the majority (${majority}).`);
   expect(out).toMatch(new RegExp(`^${majority} +key "lost" = "é\\\\u001b"`, 'm'));
   expect(out).not.toContain('"same"');
-  expect(out).toContain(`1. stop ${diverged}\n    2. run "npx --no-install quorate reset DIR"`);
+  expect(out).toContain(`to replace the data of ${diverged}, follow`);
   expect(code).toBe(1);
   skipEntries = [];
   await cluster.stop(diverged);

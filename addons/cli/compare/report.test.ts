@@ -21,8 +21,8 @@ function reportOn(states: string[], flags = {}): string {
 }
 
 it('never advises resetting a majority of the voters', () => {
-  expect(reportOn(['Cde', 'AB']).match(/stop \w$/gm)).toEqual(['stop C', 'stop d', 'stop e']);
-  expect(reportOn(['Acd', 'B'])).not.toContain('quorate reset');
+  expect(reportOn(['Cde', 'AB'])).toContain('replace the data of C, d, e, follow');
+  expect(reportOn(['Acd', 'B'])).not.toContain('replace');
 });
 
 it('reminds the operator to pass the same connection flags to suggested commands', () => {
@@ -30,13 +30,6 @@ it('reminds the operator to pass the same connection flags to suggested commands
   expect(reportOn(['AB', 'C'])).not.toContain('--tls');
 });
 
-it.each([[['AB', 'C']], [['A', 'B', 'C']]])(
-  'advises stopping clients before taking the backup to restore: %j',
-  (all) => {
-    expect(reportOn(all)).toMatch(/stop all clients.*backup \S+ right.snap.*restore right.snap/s);
-  },
-);
-
-it('verifies the backup before stopping servers, and ends with a status check', () => {
-  expect(reportOn(['A', 'B', 'C'])).toMatch(/inspect right.snap.*stop all servers.*HEALTHY/s);
+it('advises keeping all data if no state has a majority', () => {
+  expect(reportOn(['A', 'B', 'C'])).toContain('keep the data of every server, and follow docs/');
 });

@@ -1,7 +1,8 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
 import { humanizeCount, printable, QUORATE } from '../../../internal/text.ts';
 import type { Digest } from '../../admin/compare/digest.ts';
-import { labelAdvice, procedure } from '../../admin/diagnosis/advice.ts';
+import { labelAdvice } from '../../admin/diagnosis/advice.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 import { describeMachine } from '../../replica/commands/version-table.ts';
 import { type ConnectionFlags, flagsReminder } from '../connection.ts';
 import { Exit } from '../terminal/exit.ts';
@@ -65,53 +66,8 @@ function itemLines({ differences, hasMore }: Comparison): string[] {
   return isTruncated ? [...tables, 'Further differences are not shown.'] : tables;
 }
 
-function replaceAdvice({ members, isReplica }: Comparison, good: Server, diverged: ServerID[]) {
-  const start = isReplica ? 'start it' : 'start it without bootstrapCluster';
-  const steps = members
-    .filter(({ id }) => diverged.includes(id))
-    .map(({ id, address, suffrage }) => {
-      const flag = suffrage === ServerSuffrage.Voter ? '' : ' --nonvoter';
-      return procedure(`then replace the data of ${id}`, [
-        `stop ${id}`,
-        `run "${QUORATE} reset DIR" there`,
-        start,
-        ...(isReplica
-          ? []
-          : [`add it: ${QUORATE} members add ${good.address} ${id} ${address}${flag}`]),
-        `wait until "${QUORATE} status ${good.address}" says HEALTHY`,
-      ]);
-    });
-  return [
-    `save the state of the majority: ${QUORATE} backup ${good.address} majority.snap`,
-    ...steps,
-    procedure(
-      'compare again. Only if the states still differ',
-      restoreSteps(isReplica, good.address),
-    ),
-  ].map(labelAdvice);
-}
-
-/** A restore discards writes made after the backup, so clients must stop first. */
-function restoreSteps(isReplica: boolean, address: string): string[] {
-  return [
-    'stop all clients: later writes would be lost',
-    `take a new backup: ${QUORATE} backup ${address} right.snap`,
-    `continue only if this succeeds: ${QUORATE} inspect right.snap`,
-    ...(isReplica
-      ? [
-          'stop all servers',
-          'set bootstrap: false on each',
-          'give each a new directory',
-          `on one server, run: ${QUORATE} restore right.snap NEW_DIR`,
-          'start all servers',
-        ]
-      : [`restore it on all servers: ${QUORATE} restore right.snap ${address}`]),
-    `keep the old data until "${QUORATE} status ${address}" reports HEALTHY`,
-  ];
-}
-
 function divergenceOf(comparison: Comparison): Finding {
-  const { groups, members, leader, isReplica } = comparison;
+  const { groups, members, leader } = comparison;
   // Only voters count: a majority must keep their data while the rest are reset.
   const voters = members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
   const votersIn = (group: readonly ServerID[]) => voters.filter(({ id }) => group.includes(id));
@@ -124,13 +80,16 @@ function divergenceOf(comparison: Comparison): Finding {
     const names = joinIDs(diverged.map((id) => (id === leader ? `${id} (the leader)` : id)));
     const verb = diverged.length > 1 ? 'differ' : 'differs';
     const text = `${names} ${verb} from the majority (${joinIDs(majority)}).`;
-    return { ...found, text, details: [...details, ...replaceAdvice(comparison, good, diverged)] };
+    const advice = [
+      `save the state of the majority: ${QUORATE} backup ${good.address} majority.snap`,
+      `to replace the data of ${joinIDs(diverged)}, follow ${RUNBOOKS.divergedState}`,
+    ];
+    return { ...found, text, details: [...details, ...advice.map(labelAdvice)] };
   }
   const text = groups.every((group) => group.length === 1)
     ? `All servers differ (${joinIDs(groups.flat())}): there is no majority.`
     : `No state has a majority: ${groups.map(joinIDs).join(' vs ')}.`;
-  const choose = 'choose a server with the correct state (ADDRESS below). Then';
-  details.push(labelAdvice(procedure(choose, restoreSteps(isReplica, 'ADDRESS'))));
+  details.push(labelAdvice(`keep the data of every server, and follow ${RUNBOOKS.divergedState}`));
   return { ...found, text, details };
 }
 

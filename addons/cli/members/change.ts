@@ -1,6 +1,7 @@
 import type { NodeStatus, Server } from '../../../index.ts';
 import { printable } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
+import { labelAdvice, NEW_ID_ADVICE } from '../../admin/diagnosis/advice.ts';
 import { CHANGE_MEMBERS } from '../../admin/requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import {
@@ -87,13 +88,8 @@ export async function changeMembers(
   await prompter.requireConfirmation(QUESTIONS[action](id));
   prompter.print(`done: ${describeMembership(await perform(session, plan), id)}`);
   if (action !== 'remove') return;
-  const why = isReplica ? ': a restarted replica tries to rejoin' : '';
-  prompter.print(`do: unless you want ${id} back, keep it stopped${why}`);
-  const down = members.filter((one) => one.id !== id && !view.running.has(one.id));
-  if (isReplica || down.length === 0) return;
-  // A replica votes only for servers that have the entry at which it was admitted.
-  prompter.print(
-    `do: if you start ${id} without its data, give it a new ID. The removal has not reached ` +
-      `${down.map((one) => printable(one.id)).join(', ')}, so the old ID could cause split brain`,
-  );
+  const advice = isReplica
+    ? [`unless you want ${id} back, keep it stopped: a restarted replica tries to rejoin`]
+    : [`stop ${id} if it is still running, and keep it stopped`, NEW_ID_ADVICE];
+  for (const one of advice) prompter.print(labelAdvice(one));
 }

@@ -85,17 +85,11 @@ describe('cluster changes on Raft nodes', () => {
     expect(formatMembers(cluster.server(await cluster.leader()).raft)).not.toContain(leader);
   });
 
-  it('advises a new ID for a removed server if another member misses the removal', async () => {
+  it('advises a new ID for a removed server even if every member is running', async () => {
     const cluster = await raftCluster();
-    const [leader, follower, other] = await cluster.roles();
-    const { [leader]: at, d } = cluster.addresses;
-    await cluster.start('d');
-    await cluster.server(leader).raft.addVoter('d', d);
-    await stopFollower(cluster, other);
-    expect(await runWithReply(true, 'members', 'remove', at, follower)).toContain(
-      `give it a new ID. The removal has not reached ${other},`,
-    );
-    expect(await runWithReply(true, 'members', 'remove', at, other)).not.toContain('new ID');
+    const [leader, follower] = await cluster.roles();
+    const at = cluster.addresses[leader];
+    expect(await runWithReply(true, 'members', 'remove', at, follower)).toContain('a new ID');
   });
 
   it('transfers the leadership, and takes snapshots of an idle cluster', async () => {

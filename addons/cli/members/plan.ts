@@ -2,6 +2,7 @@ import { Configuration, ConfigurationChangeCommand, type Server } from '../../..
 import { QUORATE } from '../../../internal/text.ts';
 import { asError, nextConfiguration } from '../../../raft/internal.ts';
 import type { MemberChange } from '../../admin/requests/members.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 import { refusal } from '../terminal/exit.ts';
 import { formatTable } from '../terminal/format.ts';
 import { formatTolerance, isVoter, memberOf, toleranceOf, type View } from './view.ts';
@@ -41,7 +42,12 @@ function membersAfter(
   try {
     return [...nextConfiguration(new Configuration(leader.members), 0, change).servers];
   } catch (error) {
-    throw refusal(asError(error).message);
+    const holder = leader.members.find((one) => one.address === address && one.id !== id);
+    throw refusal(
+      asError(error).message,
+      holder &&
+        `if ${id} replaces ${holder.id}, remove ${holder.id} first: see ${RUNBOOKS.lostDisk}`,
+    );
   }
 }
 

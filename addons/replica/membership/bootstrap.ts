@@ -2,6 +2,7 @@ import type { ServerAddress, ServerID } from '../../../index.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { hasCause } from '../../../raft/internal.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 import type { GossipView } from './gossip-view.ts';
 import {
   describeClusterConflict,
@@ -39,8 +40,8 @@ function waitingForExistingCluster(
   return waitReason(
     `${text}. ` +
       'If the cluster exists: (1) check the data directory; (2) check the network; (3) check that ' +
-      'peers or seeds include every voter. If no replica has data: (1) stop all replicas; ' +
-      '(2) restore a backup. Set bootstrap: true only to create a new, empty cluster',
+      'peers or seeds include every voter. If no replica has data, restore a backup: see ' +
+      `${RUNBOOKS.allDataLost}. Set bootstrap: true only to create a new, empty cluster`,
     'bootstrap-disabled',
     ...codes,
   );
@@ -151,8 +152,7 @@ function discoveryWaitReason(
       .map(({ id }) => id)
       .sort()
       .join(', ');
-    const remedy =
-      'if they are permanently lost: (1) stop all replicas, including removed ones; (2) restore a backup or start a new cluster';
+    const remedy = `if they are permanently lost, stop all replicas, including removed ones, and follow ${RUNBOOKS.allDataLost}`;
     return waitReason(
       `no cluster member is responding, but gossip remembers ${names}: start them; ${remedy}`,
       'members-remembered',
@@ -203,7 +203,7 @@ export function whyStillBootstrapping(
   const copies = members.filter((one) => missing.includes(one.id) && one.suffrage === 'voter');
   if (copies.length > 0 && voters.length === 1) {
     const names = [id, ...copies.map((one) => one.id)].join(', ');
-    const advice = `(1) stop all but one; (2) run "${QUORATE} reset DIR" on each stopped replica`;
+    const advice = `keep one, and run "${QUORATE} reset DIR" on the others: see ${RUNBOOKS.reset}`;
     return waitReason(
       `${names} have copies of one restored directory: ${advice}`,
       'copied-directory',

@@ -2,6 +2,7 @@ import type { NodeStatus, ServerAddress } from '../../../index.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { hasCode } from '../../../raft/internal.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 import { type WaitReason, waitReason, withErrors } from './wait-reason.ts';
 
 /** A replica cannot tell a cluster without a leader from a network partition. */
@@ -50,7 +51,7 @@ export function describeClusterConflict(
 ): string | null {
   if (new Set(members.map(({ clusterID }) => clusterID)).size <= 1) return null;
   const details = members.map(({ id, clusterID }) => `${id} has ${clusterID}`).join(', ');
-  const advice = `(1) choose one; (2) stop the other clusters' replicas; (3) run "${QUORATE} reset DIR" on each stopped replica`;
+  const advice = `keep all data, and follow ${RUNBOOKS.clusterMismatch}`;
   return `there are several clusters with this name (${details}): ${advice}`;
 }
 
@@ -74,7 +75,7 @@ export function findLeader(
   const isBootstrapping = joined.length > 0 && !joined.some(({ isOpen }) => isOpen);
   const remedy = isBootstrapping
     ? `a disk was lost during bootstrap, stop the others and run "${QUORATE} reset DIR"`
-    : `quorum is permanently lost, stop a replica that has data and run "${QUORATE} recover DIR" on it`;
+    : `quorum is permanently lost, follow ${RUNBOOKS.quorumLoss}`;
   return waitReason(
     `${reason.text}. Check that the other replicas are running and reachable. Only if ${remedy}`,
     ...reason.codes,

@@ -126,13 +126,19 @@ describe('an empty replica', () => {
     const a = replica('a');
     const other = member('c', { clusterID: 'two', leaderAddress: '' });
     expect(runRounds(a, member('b'), other)?.kind).toBe('pause');
-    expect(a.waitingFor).toMatch(/b has one, c has two.*quorate reset/);
+    expect(a.waitingFor).toMatch(/b has one, c has two.*#cluster-id-mismatch/);
   });
 
   it.each<[Partial<Introduction>, RegExp]>([
-    [{ suffrage: 'voter', isOpen: true }, /running and reachable\. Only if .*quorate recover/],
+    [
+      { suffrage: 'voter', isOpen: true },
+      /running and reachable\. Only if .*#recovering-from-quorum-loss/,
+    ],
     [{ suffrage: 'voter', isOpen: false }, /running and reachable\. Only if .*quorate reset/],
-    [{ suffrage: 'none', isOpen: false }, /running and reachable\. Only if .*quorate recover/],
+    [
+      { suffrage: 'none', isOpen: false },
+      /running and reachable\. Only if .*#recovering-from-quorum-loss/,
+    ],
   ])('suggests a remedy for a leaderless cluster: %o', (more, reason) => {
     const a = replica('a');
     runRounds(a, member('b', { leaderAddress: '', ...more }), introduction('c'));

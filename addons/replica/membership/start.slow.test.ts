@@ -86,14 +86,14 @@ describe('an empty replica', () => {
     expect(await configurationsOf(x)).toEqual(['X', 'Xy', 'XY']);
   });
 
-  it('cannot rejoin a two-voter cluster, and suggests quorate recover', async () => {
+  it('cannot rejoin a two-voter cluster, and cites the quorum loss runbook', async () => {
     const { replicas } = await startCluster('ab');
     const b = replicas.get('b');
     replicas.wipe(b);
     replicas.start();
     await replicas.run(20_000);
     expect(b.node?.raft).toBeNull();
-    expect(b.node?.waitingFor).toMatch(/running and reachable.*quorate recover/);
+    expect(b.node?.waitingFor).toMatch(/running and reachable.*#recovering-from-quorum-loss/);
   });
 
   it("does not elect a stale peer that missed a third voter's promotion and later writes", async () => {

@@ -1,10 +1,10 @@
 import type { ServerID } from '../../../index.ts';
 import { MAX_RAW_BYTES } from '../../../internal/msgpack/scan.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { QUORATE } from '../../../internal/text.ts';
 import type { StreamConnection } from '../../../transport/index.ts';
 import { isReader } from '../../../transport/portable.ts';
 import { truncateErrorText } from '../../admin/protocol/frames.ts';
+import { RUNBOOKS } from '../../admin/runbooks.ts';
 
 /**
  * The first byte of a Raft connection between replicas. Go servers and `newRaft()` nodes neither
@@ -85,8 +85,8 @@ export function addresseeMismatchError(own: Addressee, to: Addressee): RaftError
   if (to.clusterID !== own.clusterID && to.clusterID !== '' && own.clusterID !== '') {
     const text =
       `${own.id} has data from another cluster (${own.clusterID}, expected ` +
-      `${truncateErrorText(to.clusterID)}), also named "${own.cluster}": keep the cluster that ` +
-      `has your data, and run "${QUORATE} reset DIR" on the other cluster's replicas`;
+      `${truncateErrorText(to.clusterID)}), also named "${own.cluster}": keep all data, and ` +
+      `follow ${RUNBOOKS.clusterMismatch}`;
     return new RaftError('ERR_CLUSTER_MISMATCH', text);
   }
   if (to.id === '' || to.id === own.id) return null;

@@ -82,7 +82,9 @@ it('allows a reset when a majority has the data without this server', async () =
 
 it('rejects resetting one of two voters before the leader notices that it is alone', async () => {
   const { ids, reset, stop } = await cluster('ab');
-  expect(await reset(await stop(ids[1]))).toMatch(/^refused: no leader .*quorate recover/s);
+  expect(await reset(await stop(ids[1]))).toMatch(
+    /^refused: no leader .*#recovering-from-quorum-loss/s,
+  );
 });
 
 it('rejects resetting either of two stopped servers in a cluster of three', async () => {

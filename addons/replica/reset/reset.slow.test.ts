@@ -136,7 +136,7 @@ describe('a replica with corrupt data', () => {
       const { code, err } = await quorate('reset', dataOf(id));
       expect([code, err]).toEqual([
         1,
-        expect.stringMatching(/a is not the leader.*quorate recover/s),
+        expect.stringMatching(/a is not the leader.*#recovering-from-quorum-loss/s),
       ]);
       expect(await filesIn(dataOf(id))).toEqual(before);
     }

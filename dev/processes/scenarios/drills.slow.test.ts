@@ -41,11 +41,10 @@ it('diagnoses and recovers from losing two of three disks', async () => {
   await drill.cluster.start('b');
   const output = await drill.waitForStatus(/^DOWN .*b is running, but its data directory is empty/);
   expect((await drill.quorate('status', drill.address('a'))).code).toBe(3);
-  expect(output).toContain('2. stop a 3. run `npx --no-install quorate recover DIR`');
+  expect(output).toMatch(/recover from a.*#recovering-from-quorum-loss/);
   await drill.cluster.stop('a', 'SIGTERM');
   expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
   await drill.cluster.start('a');
-  expect(output).toContain('Empty replicas may keep running, and will join automatically');
   await drill.cluster.start('c');
   expect(await drill.lostKeys()).toEqual([]);
 });
@@ -56,7 +55,7 @@ it('diagnoses and recovers from a non-deterministic state machine', async () => 
   await drill.waitForStatus(/^HEALTHY/);
   const { code, text } = await drill.quorate('compare', drill.address('a'));
   expect(text).toContain('stamp');
-  expect(text).toMatch(/do: .*stop c\b.*quorate reset/s);
+  expect(text).toMatch(/do: to replace the data of c, follow/);
   expect(code).toBe(1);
   const backup = await drill.quorate('backup', drill.address('a'), `${drill.data('a')}.snap`);
   expect(backup).toMatchObject({ code: 0 });
@@ -74,7 +73,7 @@ it('diagnoses and recovers from a command that makes apply() throw', async () =>
   await drill.cluster.request('a', 'write', { key: 'poison' }).catch(() => {});
   await drill.waitForStatus(/run `npx --no-install quorate status DIR` on its machine/);
   const output = await drill.waitForStatus(/the order has no customer/, drill.data('a'));
-  expect(output).toContain('fix apply(): it must return an error for this command, not throw');
+  expect(output).toMatch(/fix apply\(\).*#the-state-machine-throws/);
   await Promise.all(NAMES.map((name) => drill.restart(name)));
   expect(await drill.lostKeys()).toEqual([]);
 });

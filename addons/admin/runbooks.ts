@@ -1,0 +1,23 @@
+/**
+ * The runbook sections that advice cites. A procedure that involves several servers is written only
+ * there: a message gives the finding, any warning, the first safe action and the section.
+ *
+ * Write each citation in full, so that `dev/lint/repository.test.ts` can check that it exists.
+ */
+export const RUNBOOKS = Object.freeze({
+  allDataLost: 'docs/operations/disaster-recovery.md#all-data-is-gone',
+  applyThrows: 'docs/operations/troubleshooting.md#the-state-machine-throws',
+  clusterMismatch: 'docs/operations/troubleshooting.md#cluster-id-mismatch',
+  copiedVolumes: 'docs/operations/backup-and-restore.md#start-a-cluster-from-copied-volumes',
+  corruptSnapshot: 'docs/operations/disaster-recovery.md#start-without-a-corrupt-snapshot',
+  divergedLog: 'docs/operations/troubleshooting.md#a-server-has-diverged',
+  divergedState: 'docs/operations/troubleshooting.md#servers-have-different-state',
+  lostDisk: 'docs/operations/disaster-recovery.md#a-disk-is-lost',
+  newerRelease: 'docs/operations/upgrading.md#data-written-by-a-newer-release',
+  onlyVoter: 'docs/operations/disaster-recovery.md#the-only-voter-is-corrupt',
+  quorumLoss: 'docs/operations/disaster-recovery.md#recovering-from-quorum-loss',
+  reset: 'docs/operations/disaster-recovery.md#reset-a-server',
+  resetRefused: 'docs/operations/disaster-recovery.md#if-the-reset-is-refused',
+  restoreReplicas: 'docs/operations/backup-and-restore.md#restore-replicas',
+  serverMismatch: 'docs/operations/troubleshooting.md#server-id-mismatch',
+});
