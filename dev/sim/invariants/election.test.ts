@@ -105,11 +105,14 @@ const scenarios: Scenarios = {
     fixture.keys('c', { LastVoteTerm: 2, LastVoteCand: utf8('sim:b') });
   }),
 
-  'accepts a second vote from a server that was removed and emptied': passes((fixture) => {
-    fixture.keys('c', { LastVoteTerm: 2, LastVoteCand: utf8('sim:c') });
-    rejoinEmpty(fixture, 4);
-    fixture.keys('c', { CurrentTerm: 2, LastVoteTerm: 2, LastVoteCand: utf8('sim:b') });
-  }),
+  'rejects a second vote from a server that was removed and emptied': breaks(
+    'one-vote-per-term',
+    (fixture) => {
+      fixture.keys('c', { LastVoteTerm: 2, LastVoteCand: utf8('sim:c') });
+      rejoinEmpty(fixture, 4);
+      fixture.keys('c', { CurrentTerm: 2, LastVoteTerm: 2, LastVoteCand: utf8('sim:b') });
+    },
+  ),
 
   'rejects a second vote from a voter that was emptied': breaks('one-vote-per-term', (fixture) => {
     fixture.elect(2);

@@ -1,8 +1,9 @@
-import { votersOf } from '../../../raft/configuration.ts';
+import { type ServerID, votersOf } from '../../../raft/configuration.ts';
 import { hasCode } from '../../../raft/errors.ts';
 import type { Future } from '../../../raft/future.ts';
 import type { RaftNode } from '../../../raft/node.ts';
-import { isVoter } from '../../../testing/sim/checker/reference-rules.ts';
+import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
+import { isMember, isVoter } from '../../../testing/sim/checker/reference-rules.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
@@ -62,11 +63,12 @@ export class IdleOperator {
     const random = this.#cluster.world.randomFor('idle operator');
     this.#cluster.expectsElections = true;
     for (const voter of await this.#voters()) await this.#transferTo(voter);
+    for (const { id } of await this.#replacedMembers()) await this.#remove(id);
     const newcomer = oneOf(random, await this.#nonvoters());
     if (newcomer !== undefined) await this.#add(newcomer);
     const leaving = oneOf(random, await this.#removableFollowers());
     if (leaving === undefined) return;
-    await this.#remove(leaving);
+    await this.#remove(leaving.id);
     if (newcomer === undefined) await this.#add(leaving);
   }
 
@@ -98,7 +100,7 @@ export class IdleOperator {
     });
   }
 
-  #remove({ id }: SimNode): Promise<void> {
+  #remove(id: ServerID): Promise<void> {
     return this.#perform({
       what: `remove ${id}`,
       maxCalls: MAX_CHANGE_CALLS,
@@ -158,6 +160,16 @@ export class IdleOperator {
     return this.#cluster.nodes
       .filter(({ id, isLost }) => !isLost && isVoter(configuration, id))
       .sort((one, other) => matchIndexOf(one) - matchIndexOf(other));
+  }
+
+  /** Returns the members that have lost their disks, and whose old IDs have yet to be removed. */
+  async #replacedMembers(): Promise<NodeView[]> {
+    const configuration = (await this.#leader())?.raft?.getConfiguration().configuration();
+    if (configuration === undefined) return [];
+    const { nodes, world } = this.#cluster;
+    return world.checker.facts.nodes.filter(
+      ({ id }) => isMember(configuration, id) && !nodes.some((node) => node.id === id),
+    );
   }
 
   /** Returns the servers that could become voters, whether or not they are members. */

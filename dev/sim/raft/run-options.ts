@@ -29,6 +29,8 @@ export interface SimulationOptions {
   readonly builderShare?: number;
   /** Whether an operator resizes, restores and recovers the cluster, and replaces disks. */
   readonly hasOperator?: boolean;
+  /** Whether the operator brings emptied servers back under their old IDs, which loses writes. */
+  readonly reusesIDs?: boolean;
   /**
    * Schedules scripted events. Called after setup, before the run starts. Schedule faults with
    * `cluster.later`, so that none occurs while the run checks that the cluster recovers.

@@ -37,6 +37,7 @@ import { Neighbors } from './neighbors.ts';
 import { Operator } from './operator/operator.ts';
 import { hasOperator, operatorFaultTiming, operatorRun } from './operator/operator-runs.ts';
 import { Recoveries } from './operator/recoveries.ts';
+import { Replacements } from './operator/replacements.ts';
 import { withOwnState } from './own-state.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
 import { isUnconstrained, pickTargetedRun } from './scripts/targeted-runs.ts';
@@ -74,6 +75,7 @@ class Simulation {
   readonly #durable: DurableNodes;
   readonly #builders: SnapshotBuilders;
   readonly #recoveries = new Recoveries();
+  readonly #replacements: Replacements;
   readonly #workload: Workload;
   readonly #injector: FaultInjector;
   #longestWaitMs = 0;
@@ -106,6 +108,7 @@ class Simulation {
     this.#neighbors = profile.neighbors > 0 ? new Neighbors(world) : null;
     this.#durable = new DurableNodes(world, options.durableShare ?? 0);
     this.#builders = new SnapshotBuilders(world, options.builderShare ?? 0);
+    this.#replacements = new Replacements(options.reusesIDs ?? false);
     this.#cluster = newRaftCluster(world, undefined, this.#prepare);
     this.#cluster.neighbors = this.#neighbors?.cluster.nodes ?? [];
     if (profile.sharedName)
@@ -135,7 +138,12 @@ class Simulation {
     write?.('--', `at most every ${everyMs} ms: ${drawn.join(', ')}`);
     options.script?.(this.#cluster, randomFor('script'));
     if (options.hasOperator)
-      new Operator(this.#cluster, randomFor('operator'), this.#recoveries).start();
+      new Operator(
+        this.#cluster,
+        randomFor('operator'),
+        this.#recoveries,
+        this.#replacements,
+      ).start();
   }
 
   async run(): Promise<SimulationResult> {
@@ -173,6 +181,7 @@ class Simulation {
   }
 
   readonly #prepare: Prepare = async (node, process, parts) => {
+    await this.#replacements.loadID(node, parts);
     if (this.#recoveries.isRequested(node)) await this.#recoveries.perform(node, parts);
     const prepared = await this.#durable.prepare(node, process, withOwnState(node, parts));
     return this.#builders.prepare(node, process, prepared);

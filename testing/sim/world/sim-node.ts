@@ -4,6 +4,7 @@ import { isError } from '../../../internal/type-guards.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { RaftNode } from '../../../raft/node.ts';
+import { IDENTITY, parseRecord } from '../../../raft/ports/stable.ts';
 import { RaftState } from '../../../raft/state.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
 import type { NodeView } from '../checker/node-view.ts';
@@ -156,9 +157,15 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
     return this.raft?.state() === RaftState.Leader;
   }
 
+  /** The cluster ID that has been persisted; empty if there is none. */
+  get clusterID(): string {
+    const stored = this.stableDisk.durable.bytes(IDENTITY.name);
+    return stored === null ? '' : parseRecord(IDENTITY, stored).clusterID;
+  }
+
   /** Whether the cluster ID has been persisted. */
   get knowsCluster(): boolean {
-    return this.stableDisk.durable.has('ClusterID');
+    return this.clusterID !== '';
   }
 
   /** Whether the node has shut itself down and not yet been restarted. */

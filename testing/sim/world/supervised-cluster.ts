@@ -77,8 +77,8 @@ export class SupervisedCluster<R extends RunningProgram = RunningProgram> {
   }
 
   /** Permanently removes a machine and its disk. */
-  lose(node: SimNode<R>): void {
-    node.crash('power-loss');
+  lose(node: SimNode<R>, kind: CrashKind = 'power-loss'): void {
+    node.crash(kind);
     this.#nodes = this.#nodes.filter((other) => other !== node);
   }
 

@@ -39,8 +39,8 @@ export function hasOperator(seed: number): boolean {
 
 /** Draws a small cluster whose logs often reach back to its first configuration. */
 function drawCluster(random: Random): Partial<Profile> {
-  const machines = oneOf(random, [2, 2, 3, 3, 4, 5]);
-  const nodes = random.next() < 0.6 ? 1 : randomInteger(random, 2, machines);
+  const machines = oneOf(random, [2, 3, 3, 4, 4, 5]);
+  const nodes = random.next() < 0.4 ? 1 : randomInteger(random, 2, machines);
   const takesSnapshots = random.next() < 0.5;
   return {
     nodes,

@@ -5,7 +5,10 @@ import { operatorRun } from './operator-runs.ts';
 /** Trace lines that show a procedure, or a fault that is aimed at one. */
 const EXPECTED = [
   /operator requests add-voter/,
-  /operator requests unchecked add-voter n\d,n\d/,
+  /operator requests unchecked add-voter n\S+,n\d/,
+  /operator evicts/,
+  /operator loses the disk of voter/,
+  /n\d-\d+ +is up/,
   /gets an empty disk/,
   /operator restores a backup/,
   /operator recovers the cluster/,
@@ -21,4 +24,18 @@ it('reaches every kind of history without a violation', async () => {
     missing = missing.filter((pattern) => !result.trace.some((line) => pattern.test(line)));
   }
   expect(missing).toEqual([]);
+});
+
+it('reports lost writes if emptied servers keep their IDs, and none with new IDs', async () => {
+  for (let seed = 1; seed <= 100; seed += 1) {
+    const run = operatorRun(seed);
+    const options = { ...run, faults: [], profile: { ...run.profile, nodes: 3, spares: 1 } };
+    const { violation } = await runSimulation({ ...options, reusesIDs: true, traceLines: 0 });
+    // This invariant fails when a server is elected without a committed entry.
+    if (violation?.invariant !== 'leader-completeness') continue;
+    const result = await runSimulation(options);
+    expect(result.violation, describeFailure(result)).toBeNull();
+    return;
+  }
+  expect.unreachable('no run lost a write');
 });

@@ -9,6 +9,7 @@ import type { SupervisedCluster } from '../../../../testing/sim/world/supervised
 import { UNLIMITED } from '../clients/calls.ts';
 import { newUserState } from '../clients/user-restore.ts';
 import { findSurvivor, type Recoveries } from './recoveries.ts';
+import { canLose, type Replacements } from './replacements.ts';
 
 /** A procedure in progress. It yields the number of milliseconds to wait before its next step. */
 type Steps<Result = void> = Generator<number, Result, void>;
@@ -24,18 +25,25 @@ const FIRST_BACKUP_NUMBER = -1000;
 
 /**
  * Performs random maintenance procedures, one after another, while faults are injected
- * independently. A disk is emptied only after its server has been removed, or in a recovery.
+ * independently. A server that loses its data returns under a new ID. Former members keep running.
  */
 export class Operator {
   readonly #cluster: SupervisedCluster;
   readonly #random: Random;
   readonly #recoveries: Recoveries;
+  readonly #replacements: Replacements;
   #backupNumber = FIRST_BACKUP_NUMBER;
 
-  constructor(cluster: SupervisedCluster, random: Random, recoveries: Recoveries) {
+  constructor(
+    cluster: SupervisedCluster,
+    random: Random,
+    recoveries: Recoveries,
+    replacements: Replacements,
+  ) {
     this.#cluster = cluster;
     this.#random = random;
     this.#recoveries = recoveries;
+    this.#replacements = replacements;
   }
 
   /** Starts working. The operator stops with the faults, even in the middle of a procedure. */
@@ -48,19 +56,25 @@ export class Operator {
   *#work(): Steps<never> {
     const random = this.#random;
     // As with faults, each run uses a subset, so that some runs repeat one procedure many times.
-    const optional = [this.#shrink, this.#restart, this.#transfer, this.#restore, this.#recover];
+    const optional = [
+      this.#shrink,
+      this.#evict,
+      this.#restart,
+      this.#transfer,
+      this.#restore,
+      this.#recover,
+    ];
     const enabled = optional.filter(() => random.next() < 0.5);
     for (;;) {
       yield randomInteger(random, 1, oneOf(random, [10, 100, 300]));
       if (this.#cluster.newestLeader() === undefined) continue;
-      yield* oneOf(random, [this.#grow, this.#replace, this.#replace, ...enabled]).call(this);
+      yield* oneOf(random, [this.#grow, this.#replace, this.#loseDisk, ...enabled]).call(this);
     }
   }
 
   /** Adds or promotes one or two servers. */
   *#grow(): Steps {
-    const voters = this.#serversThat(isVoter);
-    yield* this.#add(this.#oneOrTwoOf(this.#cluster.nodes.filter((one) => !voters.includes(one))));
+    yield* this.#add(this.#oneOrTwoOf(this.#nonvoters()));
   }
 
   /** Removes every server but one. Some are emptied, and the others keep running. */
@@ -69,16 +83,44 @@ export class Operator {
     for (const node of this.#serversThat(isMember)) {
       if (node === last) continue;
       if (!(yield* this.#remove(node))) return;
-      if (this.#random.next() < 0.5) this.#empty(node);
+      if (this.#random.next() < 0.5) this.#replaceDisk(node);
     }
   }
 
-  /** Removes one or two servers, empties their disks, and adds them again under the same IDs. */
+  /** Replaces a voter while it is down. It comes back with its data, unaware of its removal. */
+  *#evict(): Steps {
+    const node = yield* this.#dispensableVoter();
+    if (node === undefined) return;
+    const spares = this.#nonvoters();
+    this.#note(`evicts ${node.id}`);
+    this.#cluster.crash(node, 'power-loss', randomInteger(this.#random, 1, MAX_DOWN_MS));
+    if (yield* this.#remove(node)) yield* this.#add(this.#oneOrTwoOf(spares));
+  }
+
+  /** Destroys a voter's disk. The machine may be back long before its old ID is removed. */
+  *#loseDisk(): Steps {
+    const node = yield* this.#dispensableVoter();
+    if (node === undefined) return;
+    this.#note(`loses the disk of voter ${node.id}`);
+    const replacement = this.#replaceDisk(node);
+    yield randomInteger(this.#random, 1, MAX_DOWN_MS);
+    while (!(yield* this.#change('remove', [node], false))) yield RETRY_MS;
+    yield* this.#add([replacement]);
+  }
+
+  /** Picks a voter that the cluster can do without, after growing the cluster if it is too small. */
+  *#dispensableVoter(): Steps<SimNode | undefined> {
+    if (this.#serversThat(isVoter).length < 3) yield* this.#grow();
+    const voters = this.#serversThat(isVoter).filter((node) => canLose(this.#cluster, node));
+    return oneOf(this.#random, voters);
+  }
+
+  /** Removes one or two servers, empties their disks, and adds their replacements. */
   *#replace(): Steps {
     if (this.#serversThat(isVoter).length === 1) yield* this.#grow();
     const emptied: SimNode[] = [];
     for (const node of this.#oneOrTwoOf(this.#cluster.nodes)) {
-      if ((yield* this.#remove(node)) && this.#empty(node)) emptied.push(node);
+      if (yield* this.#remove(node)) emptied.push(this.#replaceDisk(node));
     }
     yield* this.#add(emptied);
   }
@@ -165,38 +207,14 @@ export class Operator {
     return false;
   }
 
-  /** Empties a removed server's disk. Returns false if that is not safe yet. */
-  #empty(node: SimNode): boolean {
-    if (this.#isCountedOn(node)) return false;
-    this.#replaceDisk(node);
-    return true;
-  }
-
-  /**
-   * True if a server that has missed the removal still counts `node` as a voter. To that server,
-   * emptying `node` is emptying a voter, which is unsafe. A server that is replaying old
-   * configurations is not considered, because it must not act on them.
-   */
-  #isCountedOn(node: SimNode): boolean {
-    const { facts } = this.#cluster.world.checker;
-    return this.#cluster.nodes.some((other) => {
-      if (other === node || facts.isReplaying(other)) return false;
-      const configurations = facts
-        .configurationsOf(other)
-        .map(({ configuration }) => configuration);
-      const [latest] = configurations;
-      const mayCampaign = configurations.some((one) => isVoter(one, other.id));
-      return mayCampaign && latest !== undefined && isVoter(latest, node.id);
-    });
-  }
-
-  /** Gives a server an empty disk. It sometimes comes back only after it has been added again. */
-  #replaceDisk(node: SimNode): void {
-    this.#cluster.world.checker.facts.uncheckedVoters.delete(node.id);
-    node.wipe('kill');
+  /** Returns a server's empty replacement, which sometimes starts only after it has been added. */
+  #replaceDisk(old: SimNode): SimNode {
+    const node = this.#replacements.replace(this.#cluster, old);
     node.start();
-    if (this.#random.next() < 0.5) return;
-    this.#cluster.crash(node, 'kill', randomInteger(this.#random, 1, MAX_DOWN_MS));
+    if (this.#random.next() < 0.5) {
+      this.#cluster.crash(node, 'kill', randomInteger(this.#random, 1, MAX_DOWN_MS));
+    }
+    return node;
   }
 
   /** Waits for a leader and makes a call in its process. Returns false if it fails or the process dies. */
@@ -217,6 +235,12 @@ export class Operator {
   #serversThat(hasRole: typeof isVoter): SimNode[] {
     const members = this.#cluster.newestLeader()?.raft?.getConfiguration().configuration();
     return this.#cluster.nodes.filter(({ id }) => members !== undefined && hasRole(members, id));
+  }
+
+  /** Returns the servers that could become voters, whether or not they are members. */
+  #nonvoters(): SimNode[] {
+    const voters = this.#serversThat(isVoter);
+    return this.#cluster.nodes.filter((node) => !voters.includes(node));
   }
 
   #oneOrTwoOf(nodes: readonly SimNode[]): SimNode[] {

@@ -1,4 +1,3 @@
-import { utf8ToString } from '../../../../internal/bytes.ts';
 import { silentLogger } from '../../../../internal/log/logger.ts';
 import type { Random } from '../../../../internal/random.ts';
 import { Configuration } from '../../../../raft/configuration.ts';
@@ -31,11 +30,6 @@ function aloneIn({ id, address }: SimNode): Configuration {
   return new Configuration([{ id, address }]);
 }
 
-function clusterIDOf({ stableDisk }: SimNode): string {
-  const stored = stableDisk.durable.bytes('ClusterID');
-  return stored === null ? '' : String(JSON.parse(utf8ToString(stored)).clusterID);
-}
-
 /** Runs `recoverCluster` before a server starts, when the operator has asked for it. */
 export class Recoveries {
   readonly #requested = new Set<SimNode>();
@@ -44,7 +38,7 @@ export class Recoveries {
   /** Makes `node` the sole voter at its next start. An interrupted recovery is repeated. */
   request(node: SimNode): void {
     this.#requested.add(node);
-    this.#oldClusterIDs.add(clusterIDOf(node));
+    this.#oldClusterIDs.add(node.clusterID);
     const { index } = endOf(node.disk.durable);
     node.world.checker.recovering(node, { index, configuration: aloneIn(node) });
   }
@@ -59,7 +53,7 @@ export class Recoveries {
    * cluster can reach a server after its disk has been emptied.
    */
   isInOldCluster(node: SimNode): boolean {
-    return node.knowsCluster && this.#oldClusterIDs.has(clusterIDOf(node));
+    return node.knowsCluster && this.#oldClusterIDs.has(node.clusterID);
   }
 
   /** Recovers `node` in its starting process. */

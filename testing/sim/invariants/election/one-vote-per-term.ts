@@ -3,13 +3,12 @@ import type { NodeView } from '../../checker/node-view.ts';
 
 /**
  * A server votes for at most one candidate per term, even across crashes. Both its replies and its
- * persisted votes are checked. A server that was removed and then emptied is a new server, so its
- * earlier votes do not count.
+ * persisted votes are checked.
  */
 export const oneVotePerTerm: Invariant = {
   name: 'one-vote-per-term',
   source: "Raft paper, §5.2 and Figure 2 (votedFor is persistent); Ongaro's thesis, §3.8",
-  watch(facts, violated) {
+  watch(_facts, violated) {
     const votesByServer = new Map<string, Map<string, string>>();
     const check = ({ id }: NodeView, ballot: string, candidate: string): void => {
       const votes = votesByServer.get(id) ?? new Map<string, string>();
@@ -20,12 +19,6 @@ export const oneVotePerTerm: Invariant = {
         violated(`${id} ${ballot} votes a second time, for another candidate`);
     };
     return {
-      started(node) {
-        const isEmpty = node.stableDisk.durable.number('LastVoteTerm') === 0;
-        if (node.stableDisk.wasRolledBack && isEmpty && facts.isReplaying(node)) {
-          votesByServer.delete(node.id);
-        }
-      },
       replySent(node, request, reply) {
         if (request.kind !== 'RequestVoteRequest' || reply.kind !== 'RequestVoteResponse') return;
         if (!reply.granted) return;
