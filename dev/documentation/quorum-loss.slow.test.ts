@@ -3,13 +3,12 @@ import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../fixtures/real-world.ts';
+import { afterEach, expect, it } from 'vitest';
 import { requestHTTP, startService, urlOf } from '../processes/cluster/http-service.ts';
-import { killChildren, runProgram } from '../processes/cluster/program.ts';
+import { killChildren } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { documentedProgram, onFreePorts, readCodeBlocks } from './page-service.ts';
-import { RUNBOOK, startRunbookNodes } from './runbook-nodes.ts';
+import { DISASTER_RECOVERY } from './runbook-commands.ts';
 
 const QUORATE = 'dist/bundle/addons/cli/main.js';
 const PROMPT = 'type their IDs';
@@ -32,11 +31,12 @@ async function runInTerminal(command: string, answer: string): Promise<string> {
 
 const withoutNumbers = (text: string): string => text.replaceAll(/\d+/g, '0').trim();
 
-it(`recovers replicas after losing two of three disks by following ${RUNBOOK}`, async () => {
+it(`recovers replicas after losing two of three disks by following ${DISASTER_RECOVERY}`, async () => {
   const command =
-    readCodeBlocks(RUNBOOK, 'sh').find((text) => text.includes('quorate recover')) ?? '';
+    readCodeBlocks(DISASTER_RECOVERY, 'sh').find((text) => text.includes('quorate recover')) ?? '';
   const printed =
-    readCodeBlocks(RUNBOOK, 'text').find((text) => text.includes('last entry')) ?? 'nothing';
+    readCodeBlocks(DISASTER_RECOVERY, 'text').find((text) => text.includes('last entry')) ??
+    'nothing';
   const [program = ''] = readCodeBlocks('docs/getting-started/quickstart.md', 'js');
   await using service = await startService(documentedProgram(program, onFreePorts));
   const data = join(service.directory, 'data');
@@ -61,28 +61,4 @@ it(`recovers replicas after losing two of three disks by following ${RUNBOOK}`, 
   await service.start('c');
   for (const name of service.running())
     expect(await requestHTTP(service, name, '/one')).toContain('kept');
-});
-
-it(`recovers Raft nodes after losing two of three disks by following ${RUNBOOK}`, async () => {
-  const directory = await temporaryDirectory(onTestFinished);
-  const { ids, start, stop, read, write, commands } = await startRunbookNodes(directory);
-  await write(ids, 'one', 'kept');
-  for (const id of ids) await stop(id);
-  for (const id of ['b', 'c']) await rm(join(directory, id), { recursive: true });
-
-  const [recover = []] = commands('recover');
-  const [status = []] = commands('status');
-  expect(await runProgram(QUORATE, commands('verify').at(-1) ?? [])).toMatchObject({ code: 0 });
-  expect(await runProgram(QUORATE, [...recover, '--yes'])).toMatchObject({ code: 0 });
-  await start('a');
-  await write(['a'], 'two', 'new');
-  for (const id of ['b', 'c']) await start(id);
-  for (const add of commands('members add').slice(-2)) {
-    expect(await runProgram(QUORATE, [...add, '--yes'])).toMatchObject({ code: 0 });
-  }
-
-  await waitFor('HEALTHY', async () => (await runProgram(QUORATE, status)).code === 0);
-  for (const id of ids) {
-    expect([await read(id, 'one'), await read(id, 'two')]).toEqual(['kept', 'new']);
-  }
 });

@@ -1,64 +1,157 @@
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { PeerProcess, peerCommand } from '../processes/cluster/peer-process.ts';
-import { STEADY } from '../processes/cluster/steady-cluster.ts';
+import { expect, onTestFinished } from 'vitest';
+import { serveAdmin } from '../../addons/admin/index.ts';
+import { defaultConfig, loadOrCreateServerID, newRaft, type Raft } from '../../index.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { newLogger } from '../../observer/logger.ts';
+import { newFileSnapshotStoreWithLogger } from '../../snapshot/index.ts';
+import { newWALStore } from '../../store/wal/index.ts';
+import { MockFSM } from '../../testing/index.ts';
+import { newTCPTransportWithLogger } from '../../transport/index.ts';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { readCodeBlocks } from './page-service.ts';
-import { remapPortsAndPaths } from './terminals.ts';
 
-/** The runbook under test. */
-export const RUNBOOK = 'docs/operations/disaster-recovery.md';
-const IDS = ['a', 'b', 'c'];
-const ADDRESSES = ['127.0.0.1:7001', '127.0.0.1:7002', '127.0.0.1:7003'];
+/** The runbooks' three servers, and one that has been removed from their cluster. */
+export type NodeName = 'a' | 'b' | 'c' | 'former';
 
-/** Starts the runbook's Raft nodes a, b and c on free ports, with data in `directory`. */
-export async function startRunbookNodes(directory: string) {
-  const lines = readCodeBlocks(RUNBOOK, 'sh').flatMap((block) => block.trim().split('\n'));
-  const moved = await remapPortsAndPaths([...ADDRESSES, ...lines], directory);
-  const servers = IDS.map((id, i) => ({ id, address: moved[i] ?? '' }));
-  const peers = new Map<string, PeerProcess>();
+/** Long enough that a busy machine does not cause an election in the middle of a step. */
+const TIMEOUT_MS = 3000;
 
-  function peer(id: string): PeerProcess {
-    const found = peers.get(id);
-    if (found === undefined) throw new Error(`${id} was never started`);
-    return found;
+interface RunningNode {
+  readonly id: string;
+  readonly raft: Raft;
+  readonly fsm: MockFSM;
+  readonly logLines: readonly string[];
+  stop(): Promise<void>;
+}
+
+async function startNode(name: string, address: string, directory: string): Promise<RunningNode> {
+  const logLines: string[] = [];
+  const logger = newLogger({ output: { write: (line: string) => logLines.push(line) } });
+  const store = await newWALStore({ path: join(directory, 'raft') });
+  const snapshots = await newFileSnapshotStoreWithLogger(directory, 2, logger);
+  const transport = await newTCPTransportWithLogger(address, null, 3, 10_000, logger);
+  const id = await loadOrCreateServerID(store, name);
+  // The former member campaigns often, so that it reaches an empty node early.
+  const timeoutMs = name === 'former' ? 200 : TIMEOUT_MS;
+  const config = {
+    ...defaultConfig(),
+    localID: id,
+    logger,
+    heartbeatTimeout: timeoutMs,
+    electionTimeout: timeoutMs,
+    leaderLeaseTimeout: timeoutMs,
+    trailingLogs: 0,
+  };
+  const fsm = new MockFSM();
+  const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+  serveAdmin(raft);
+  async function stop(): Promise<void> {
+    await raft.shutdown({ transferLeadership: false });
+    await store.close();
+  }
+  return { id, raft, fsm, logLines, stop };
+}
+
+/** Raft nodes on real disks and TCP ports, which are stopped when the test finishes. */
+export class RunbookNodes {
+  readonly directory: string;
+  readonly addresses: Readonly<Record<NodeName, string>>;
+  readonly #running = new Map<NodeName, RunningNode>();
+  readonly #acknowledged: string[] = [];
+
+  private constructor(directory: string, addresses: Record<NodeName, string>) {
+    this.directory = directory;
+    this.addresses = addresses;
   }
 
-  async function start(id: string): Promise<void> {
-    const bind = servers.find((server) => server.id === id)?.address ?? '';
-    const args = ['--id', id, '--bind', bind, '--data', join(directory, id)];
-    const config = ['--config', JSON.stringify(STEADY)];
-    peers.set(id, new PeerProcess([...peerCommand('ts'), ...config, ...args]));
-    await peer(id).ready();
+  /** Starts a cluster of `a`, which leads, and the given voters. */
+  static async withVoters(others: readonly NodeName[]): Promise<RunbookNodes> {
+    const nodes = new RunbookNodes(await temporaryDirectory(onTestFinished), {
+      a: await freeAddress(),
+      b: await freeAddress(),
+      c: await freeAddress(),
+      former: await freeAddress(),
+    });
+    onTestFinished(async () => {
+      for (const name of nodes.#running.keys()) await nodes.stop(name);
+    });
+    await nodes.bootstrap('a');
+    for (const name of others) await nodes.#join(name);
+    await nodes.write('first');
+    return nodes;
   }
 
-  async function stop(id: string): Promise<void> {
-    await peer(id).request('shutdown');
-    await peer(id).exited;
+  /**
+   * Starts a cluster in which `b` replaced `former` while that server was down. `former` is running
+   * again, lacks an acknowledged write, and needs only the vote of `c` to become a leader.
+   */
+  static async withFormerMember(): Promise<RunbookNodes> {
+    const nodes = await RunbookNodes.withVoters(['c', 'former']);
+    await nodes.expectAcknowledgedWrites(['former']);
+    const { id } = nodes.node('former');
+    await nodes.stop('former');
+    await nodes.node('a').raft.removeServer(id);
+    await nodes.#join('b');
+    await nodes.write('missed by the former member');
+    await nodes.expectAcknowledgedWrites(['a', 'b', 'c']);
+    await nodes.start('former');
+    return nodes;
   }
 
-  /** Waits until the node has the key, and returns its value. */
-  function read(id: string, key: string): Promise<unknown> {
-    const get = async () =>
-      (await peer(id).request('get', { key, mode: 'stale' })).value ?? undefined;
-    return waitFor(`${id} to have ${key}`, get);
+  node(name: NodeName): RunningNode {
+    const node = this.#running.get(name);
+    if (node === undefined) throw new Error(`${name} is not running`);
+    return node;
   }
 
-  /** Writes through the leader among `ids`, and waits until all of them have the value. */
-  async function write(ids: readonly string[], key: string, value: string): Promise<void> {
-    const apply = (id: string) => peer(id).request('apply', { cmd: { op: 'set', key, value } });
-    await waitFor(`a leader to commit ${key}`, () => Promise.any(ids.map(apply)));
-    for (const id of ids) await read(id, key);
+  async start(name: NodeName): Promise<void> {
+    const node = await startNode(name, this.addresses[name], join(this.directory, name));
+    this.#running.set(name, node);
   }
 
-  /** Returns the arguments of each invocation of a subcommand in the runbook, in order. */
-  function commands(subcommand: string): string[][] {
-    const prefix = 'npx --no-install quorate ';
-    const found = moved.filter((line) => line.startsWith(`${prefix}${subcommand} `));
-    if (found.length === 0) throw new Error(`expected "${subcommand}" in ${RUNBOOK}`);
-    return found.map((line) => line.slice(prefix.length).split(' '));
+  /** Starts an empty node as a new single-voter cluster, and waits until it leads. */
+  async bootstrap(name: NodeName): Promise<void> {
+    await this.start(name);
+    const { id, raft } = this.node(name);
+    await raft.bootstrapCluster({ servers: [{ id, address: this.addresses[name] }] });
+    await waitFor(`${name} to lead`, async () => !(await raft.barrier().error()));
   }
 
-  for (const id of IDS) await start(id);
-  await peer('a').request('bootstrap', { servers });
-  return { ids: IDS, peer, start, stop, read, write, commands };
+  async stop(name: NodeName): Promise<void> {
+    await this.node(name).stop();
+    this.#running.delete(name);
+  }
+
+  async loseDisk(name: NodeName): Promise<void> {
+    await this.stop(name);
+    await rm(join(this.directory, name), { recursive: true });
+  }
+
+  /** Writes through the leader that `a` knows, and records the value as acknowledged. */
+  async write(value: string): Promise<void> {
+    await waitFor(`a leader to commit "${value}"`, async () => {
+      const { leader } = this.node('a').raft.status();
+      const node = [...this.#running.values()].find(({ id }) => id === leader);
+      return node !== undefined && !(await node.raft.apply(utf8(value)).error());
+    });
+    this.#acknowledged.push(value);
+  }
+
+  /** Waits until these nodes have applied every acknowledged write, and no other. */
+  async expectAcknowledgedWrites(names: readonly NodeName[]): Promise<void> {
+    for (const name of names) {
+      const { fsm } = this.node(name);
+      // A retried write may have been applied twice.
+      const applied = () => [...new Set(fsm.logs().map((data) => Buffer.from(data).toString()))];
+      await expect.poll(applied, { timeout: 120_000 }).toEqual(this.#acknowledged);
+    }
+  }
+
+  async #join(name: NodeName): Promise<void> {
+    await this.start(name);
+    await this.node('a').raft.addVoter(this.node(name).id, this.addresses[name]);
+  }
 }

@@ -1,0 +1,175 @@
+// These tests skip one instruction on purpose: they leave the removed server running, because an
+// operator may not know that it is back.
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, expect, it } from 'vitest';
+import { RaftState } from '../../index.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { seededRandom } from '../../internal/random.ts';
+import { killChildren } from '../processes/cluster/program.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { flipBit, recordTargets } from '../processes/faults/corruption.ts';
+import { DISASTER_RECOVERY, TROUBLESHOOTING } from './runbook-commands.ts';
+import { type NodeName, RunbookNodes } from './runbook-nodes.ts';
+import { quorate, RunbookOperator, readFrom } from './runbook-operator.ts';
+
+afterEach(killChildren);
+
+/** Corrupts an early entry, because corruption in the last one would look like a torn write. */
+async function stopAndCorrupt(nodes: RunbookNodes, name: NodeName): Promise<void> {
+  await nodes.stop(name);
+  const targets = await recordTargets(join(nodes.directory, name));
+  const entry = targets.find((target) => target.name === 'log 2');
+  if (entry === undefined) throw new Error('expected entry 2 in the log');
+  await flipBit(entry, seededRandom(1));
+}
+
+function countLogLines(nodes: RunbookNodes, name: NodeName, text: string): number {
+  return nodes.node(name).logLines.filter((line) => line.includes(text)).length;
+}
+
+/** Starts the replacement for `c`, and lets the former member ask it for a vote. */
+async function startReplacement(nodes: RunbookNodes): Promise<void> {
+  await nodes.start('c');
+  const { raft } = nodes.node('former');
+  const elections = () => countLogLines(nodes, 'former', 'entering candidate state');
+  const before = elections();
+  const hasWon = () => countLogLines(nodes, 'former', 'entering leader state') > 0;
+  await waitFor('a whole election', async () => elections() >= before + 2 || hasWon());
+  expect(raft.state()).toBe(RaftState.Candidate);
+}
+
+/** Checks that no write was lost, and that the former member is the only remaining problem. */
+async function expectRepaired(nodes: RunbookNodes, operator: RunbookOperator): Promise<void> {
+  const members = ['a', 'b', 'c'] as const;
+  expect(operator.remaining).toEqual([]);
+  await nodes.write('after the repair');
+  await nodes.expectAcknowledgedWrites(members);
+  expect(countLogLines(nodes, 'former', 'entering leader state')).toBe(0);
+  const status = async () =>
+    JSON.parse((await quorate(['status', nodes.addresses.a, '--json'])).out);
+  await expect.poll(status, { timeout: 120_000 }).toMatchObject({
+    servers: members.map((name) => ({ id: nodes.node(name).id, isVoter: true, isWorking: true })),
+    findings: [{ code: 'peer-rejected', id: nodes.node('former').id }],
+  });
+}
+
+it('replaces a lost disk while a former member is running', async () => {
+  const nodes = await RunbookNodes.withFormerMember();
+  await nodes.loseDisk('c');
+  await nodes.write('during the outage');
+
+  const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'A disk is lost');
+  await operator.removeOldID('c');
+  await startReplacement(nodes);
+  await operator.addNewID();
+  await expectRepaired(nodes, operator);
+});
+
+it('replaces a lost disk after the node has restarted and appears as WRONG ID', async () => {
+  const nodes = await RunbookNodes.withFormerMember();
+  const oldID = nodes.node('c').id;
+  await nodes.loseDisk('c');
+  await nodes.write('during the outage');
+  await nodes.write('before the snapshot');
+  await nodes.node('a').raft.snapshot();
+  await startReplacement(nodes);
+  // The leader sends its snapshot to the address, so the new directory does not stay empty.
+  await nodes.expectAcknowledgedWrites(['c']);
+  const { out } = await quorate(['status', nodes.addresses.a]);
+  expect(out).toMatch(new RegExp(`^${oldID} .* WRONG ID`, 'm'));
+  expect(out).toContain(`${nodes.node('c').id} responds at ${nodes.addresses.c}`);
+
+  const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'A disk is lost');
+  await nodes.stop('c');
+  await operator.removeOldID('c');
+  await startReplacement(nodes);
+  await operator.addNewID();
+  await expectRepaired(nodes, operator);
+});
+
+it('resets a corrupt node while a former member is running', async () => {
+  const nodes = await RunbookNodes.withFormerMember();
+  await stopAndCorrupt(nodes, 'c');
+  await nodes.start('c');
+  await waitFor('c to stop', async () => nodes.node('c').raft.state() === RaftState.Shutdown);
+  expect(nodes.node('c').logLines.join('')).toContain('log 2 is corrupt on disk');
+  await nodes.stop('c');
+  await nodes.write('during the outage');
+  const verify = () =>
+    new RunbookOperator(nodes, DISASTER_RECOVERY, 'Corrupt data').attempt('verify');
+  const { code, out } = await verify();
+  expect(code).toBe(1);
+  expect(out).toMatch(/^bad: .*index 2: log 2 is corrupt on disk/m);
+  expect(out).toMatch(/^do: .*disaster-recovery\.md#reset-a-server/ms);
+
+  const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'Reset a server');
+  await operator.run('reset');
+  expect((await operator.attempt('status')).out).not.toContain(nodes.addresses.c);
+  await startReplacement(nodes);
+  await operator.addNewID();
+  await expectRepaired(nodes, operator);
+
+  await nodes.stop('c');
+  expect(await verify()).toMatchObject({ code: 0 });
+  expect(await readdir(join(nodes.directory, 'c', 'aside'))).toHaveLength(1);
+});
+
+it('recovers from quorum loss while a former member is running', async () => {
+  const nodes = await RunbookNodes.withFormerMember();
+  await nodes.loseDisk('b');
+  await nodes.loseDisk('c');
+
+  const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'Recovering from quorum loss');
+  await nodes.stop('a');
+  await operator.run('verify');
+  await operator.run('recover', '--yes');
+  await nodes.start('a');
+  await nodes.write('on the survivor');
+  await nodes.start('b');
+  await startReplacement(nodes);
+  await operator.addNewID();
+  await operator.addNewID();
+  expect((await operator.attempt('status')).out).toContain('Accepting writes');
+  await expectRepaired(nodes, operator);
+});
+
+it('recovers when one of two voters is corrupt, and adds a third', async () => {
+  const nodes = await RunbookNodes.withVoters(['b']);
+  await stopAndCorrupt(nodes, 'b');
+
+  const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'Recovering from quorum loss');
+  await nodes.stop('a');
+  await operator.run('verify');
+  const oldClusterID = readFrom(await operator.run('recover', '--yes'), /\b[\da-f]{16}\b/);
+  await nodes.start('a');
+  await nodes.write('on the survivor');
+  const reset = ['reset', join(nodes.directory, 'b'), '--accept-data-loss', oldClusterID];
+  expect(await quorate(reset)).toMatchObject({ code: 0 });
+  await nodes.start('b');
+  await nodes.start('c');
+  await operator.addNewID();
+  await operator.addNewID();
+  await nodes.expectAcknowledgedWrites(['a', 'b', 'c']);
+  await waitFor('HEALTHY', async () => (await quorate(['status', nodes.addresses.a])).code === 0);
+});
+
+it('ends a split brain while a former member is running', async () => {
+  const nodes = await RunbookNodes.withFormerMember();
+  await nodes.loseDisk('c');
+  await nodes.bootstrap('c');
+  await nodes.node('c').raft.apply(utf8('only in the unwanted cluster'));
+  await nodes.write('during the split brain');
+
+  const operator = new RunbookOperator(nodes, TROUBLESHOOTING, 'Cluster ID mismatch');
+  expect((await operator.attempt('status')).out).toContain('FOREIGN');
+  const unwanted = JSON.parse((await operator.attempt('status')).out);
+  operator.note('UNWANTED-CLUSTER-ID', unwanted.clusterID);
+  await operator.run('backup');
+  await nodes.stop('c');
+  await operator.removeOldID('c');
+  await operator.run('reset');
+  await startReplacement(nodes);
+  await operator.addNewID();
+  await expectRepaired(nodes, operator);
+});
