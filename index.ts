@@ -181,6 +181,7 @@ export {
   type OpenSnapshot,
   type ReadableSnapshotSink,
   type ReadCloserWrapper,
+  type RestoreReader,
   type SnapshotIdentity,
   type SnapshotMeta,
   type SnapshotSink,

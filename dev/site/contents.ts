@@ -29,7 +29,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
       *ConfigurationChangeCommand configurationChangeCommandToString ConfigurationInput
       ServerInput read*JSON`,
     Snapshots: `SnapshotFuture SnapshotMeta OpenSnapshot SnapshotIdentity SnapshotVersion*
-      ClosableReader CountingReader ReadCloserWrapper`,
+      RestoreReader ClosableReader CountingReader ReadCloserWrapper`,
     Observability: `Observation* FilterFn *Observation RaftState raftStateToString LeaderInfo Channel
       Logger LogLevel LogFields LineOutput silentLogger newObserver Observer`,
     Errors: 'RaftError RaftErrorCode Err* *Error',

@@ -5,7 +5,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { Configuration } from '../configuration.ts';
 import { type Log, LogType, type MaybePromise } from './log.ts';
-import type { SnapshotSink } from './snapshot.ts';
+import type { RestoreReader, SnapshotSink } from './snapshot.ts';
 
 /**
  * Your application's replicated state machine (§2). Each server has its own instance, and Raft
@@ -51,9 +51,12 @@ export interface FSM {
    *
    * Each chunk is a plain `Uint8Array`, and chunk boundaries need not match the writes in
    * `persist`. After `shutdown()`, reads reject with `ErrRaftShutdown`.
+   *
+   * `reader.meta` has the snapshot's index and term. Do not ask the snapshot store for them: unlike
+   * in Go, a new snapshot is stored only after this method has succeeded.
    * Go: `FSM.Restore`.
    */
-  restore(reader: AsyncIterable<Uint8Array>): MaybePromise<void>;
+  restore(reader: RestoreReader): MaybePromise<void>;
   /**
    * Validates a snapshot from the leader or from `raft.restore()` before any state changes. Throw
    * or reject if {@link FSM.restore} would fail to read it: the node then rejects the snapshot with
@@ -63,7 +66,7 @@ export interface FSM {
    * It is not called at startup, or if the store's sinks do not implement `ReadableSnapshotSink`.
    * No Go equivalent.
    */
-  checkRestore?(reader: AsyncIterable<Uint8Array>): MaybePromise<void>;
+  checkRestore?(reader: RestoreReader): MaybePromise<void>;
 }
 
 /** An FSM that applies multiple entries in one call. Go: `BatchingFSM`. */

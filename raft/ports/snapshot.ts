@@ -137,6 +137,39 @@ export function isReadableSnapshotSink(sink: SnapshotSink): sink is ReadableSnap
  */
 export const sinkStreams = new WeakMap<SnapshotSink, { readonly writableFinished: boolean }[]>();
 
+/**
+ * The snapshot that `FSM.restore` receives: its bytes, and its position in the log (§7). Go passes
+ * only the bytes.
+ *
+ * @example
+ * ```ts
+ * import { json } from 'node:stream/consumers';
+ * import type { RestoreReader } from 'quorate';
+ *
+ * class Settings {
+ *   values: unknown = {};
+ *   appliedIndex = 0;
+ *
+ *   async restore(reader: RestoreReader): Promise<void> {
+ *     this.values = await json(reader);
+ *     this.appliedIndex = reader.meta?.index ?? 0;
+ *   }
+ * }
+ * ```
+ */
+export interface RestoreReader extends AsyncIterable<Uint8Array> {
+  /**
+   * The index and term of the last entry that the snapshot covers. A node always sets this
+   * property. It is optional so that a test can call `restore` with a plain stream.
+   *
+   * During `raft.restore()`, these are the values that the cluster assigns to the backup, not the
+   * backup's own. Both are 0 when a snapshot worker resets its FSM to the initial state. Servers
+   * restore different snapshots, so neither the results of `apply` nor the contents of a snapshot
+   * may depend on these values.
+   */
+  readonly meta?: Pick<SnapshotMeta, 'index' | 'term'> | undefined;
+}
+
 /** A stream that counts the bytes read; `FSM.restore` receives one. Go: `CountingReader`. */
 export interface CountingReader extends AsyncIterable<Uint8Array> {
   /** Returns the number of bytes read so far. Go: `CountingReader.Count`. */

@@ -19,13 +19,14 @@ import {
   isConfigurationStore,
 } from '../../raft/ports/fsm.ts';
 import { copyLog, type Log, LogType } from '../../raft/ports/log.ts';
-import type { CountingReader, SnapshotSink } from '../../raft/ports/snapshot.ts';
+import type { CountingReader, RestoreReader, SnapshotSink } from '../../raft/ports/snapshot.ts';
 import { persistInto } from '../../raft/runtime/snapshot/persist.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import {
   type HostRequest,
   type HostResponse,
   notCloneableError,
+  type RestoreRequest,
   unpackEntries,
 } from './protocol.ts';
 import { BufferedWriter, StreamClient } from './thread-io.ts';
@@ -59,8 +60,8 @@ function encodeResponse(response: unknown): EncodedValue {
 
 /** Passes a snapshot to an FSM method. Rejects if a read fails, even if the FSM ignores that. */
 async function readWith(
-  method: (reader: CountingReader) => unknown,
-  port: MessagePort,
+  method: (reader: RestoreReader & CountingReader) => unknown,
+  { meta, port }: RestoreRequest,
 ): Promise<void> {
   const main = new StreamClient(port);
   const failures: unknown[] = [];
@@ -82,7 +83,9 @@ async function readWith(
   }
   const chunks = read();
   try {
-    throwIfError(await method({ count: () => readBytes, [Symbol.asyncIterator]: () => chunks }));
+    throwIfError(
+      await method({ meta, count: () => readBytes, [Symbol.asyncIterator]: () => chunks }),
+    );
   } finally {
     hasReturned = true;
   }
@@ -142,7 +145,7 @@ export class FSMHost {
       case 'snapshot':
         return this.#exclusive(() => this.#snapshot(request.snapshotID));
       case 'restore':
-        return this.#exclusive(() => this.#restore(request.port));
+        return this.#exclusive(() => this.#restore(request));
       case 'close':
         return this.#exclusive(() => this.#close());
       // As with an inline FSM, these run concurrently with commands.
@@ -151,7 +154,7 @@ export class FSMHost {
       case 'release':
         return this.#release(request.snapshotID);
       case 'checkRestore':
-        return this.#checkRestore(request.port);
+        return this.#checkRestore(request);
     }
   }
 
@@ -241,9 +244,9 @@ export class FSMHost {
     return { results: [] };
   }
 
-  async #restore(port: MessagePort): Promise<HostResponse> {
+  async #restore(request: RestoreRequest): Promise<HostResponse> {
     try {
-      await readWith((reader) => this.#fsm.restore(reader), port);
+      await readWith((reader) => this.#fsm.restore(reader), request);
     } catch (thrown) {
       this.#failure = asError(thrown);
       throw thrown;
@@ -252,8 +255,8 @@ export class FSMHost {
     return { results: [] };
   }
 
-  async #checkRestore(port: MessagePort): Promise<HostResponse> {
-    await readWith((reader) => this.#fsm.checkRestore?.(reader), port);
+  async #checkRestore(request: RestoreRequest): Promise<HostResponse> {
+    await readWith((reader) => this.#fsm.checkRestore?.(reader), request);
     return { results: [] };
   }
 

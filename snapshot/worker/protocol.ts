@@ -5,7 +5,7 @@ import type { RaftError } from '../../internal/raft-error.ts';
 import { sharedTimestamp, Timestamp } from '../../internal/time/timestamp.ts';
 import { wrapError } from '../../raft/errors.ts';
 import { isLogType, type Log } from '../../raft/ports/log.ts';
-import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import type { RestoreReader, SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import type { ReplayConfig } from '../../raft/ports/snapshot-builder.ts';
 import type { StateFile } from '../file/state-file.ts';
 import type { EncodedValue } from './cloned-values.ts';
@@ -44,8 +44,15 @@ export type HostRequest =
       readonly sinkID: string;
       readonly port: MessagePort;
     }
-  | { readonly kind: 'restore' | 'checkRestore'; readonly port: MessagePort }
+  | RestoreRequest
   | { readonly kind: 'close' };
+
+/** A request that passes a snapshot to the FSM method named by `kind`. */
+export interface RestoreRequest {
+  readonly kind: 'restore' | 'checkRestore';
+  readonly meta: RestoreReader['meta'];
+  readonly port: MessagePort;
+}
 
 /** The outcome of a {@link HostRequest}. `index` identifies the entry on which `apply` failed. */
 export type HostResponse =

@@ -11,6 +11,7 @@ import {
 } from '../../raft/ports/fsm.ts';
 import { setFSMThread } from '../../raft/ports/fsm-thread.ts';
 import type { Log } from '../../raft/ports/log.ts';
+import type { RestoreReader } from '../../raft/ports/snapshot.ts';
 import { parseWorkerArguments, type SnapshotWorkerOptions } from './arguments.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import { FSMConnection } from './fsm-connection.ts';
@@ -101,7 +102,7 @@ class ForwardingFSM implements BatchingFSM {
   /** Packing a batch copies its entries, so the node need not. */
   readonly [SHARES_ENTRIES] = true;
   /** Set if the FSM in the thread has this method. */
-  readonly checkRestore?: (reader: AsyncIterable<Uint8Array>) => Promise<void>;
+  readonly checkRestore?: (reader: RestoreReader) => Promise<void>;
   readonly #connection: FSMConnection;
   #snapshotCount = 0;
 
@@ -109,7 +110,11 @@ class ForwardingFSM implements BatchingFSM {
     this.#connection = connection;
     if (!hasCheckRestore) return;
     this.checkRestore = (reader) =>
-      this.#sendWithStreams({ reader }, (port) => ({ kind: 'checkRestore', port }));
+      this.#sendWithStreams({ reader }, (port) => ({
+        kind: 'checkRestore',
+        meta: reader.meta,
+        port,
+      }));
   }
 
   async apply(log: Log): Promise<unknown> {
@@ -140,8 +145,12 @@ class ForwardingFSM implements BatchingFSM {
     };
   }
 
-  restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#sendWithStreams({ reader }, (port) => ({ kind: 'restore', port }));
+  restore(reader: RestoreReader): Promise<void> {
+    return this.#sendWithStreams({ reader }, (port) => ({
+      kind: 'restore',
+      meta: reader.meta,
+      port,
+    }));
   }
 
   async call(name: unknown, ...parameters: readonly unknown[]): Promise<unknown> {

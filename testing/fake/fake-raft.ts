@@ -529,13 +529,18 @@ export class FakeRaft implements RaftNode {
 
   /** Rejects if the snapshot is invalid, and stops the node if the state machine fails. */
   async #replaceState(snapshot: OpenSnapshot, future: EntryFuture<void>): Promise<void> {
-    const checked = await readChecked(this.#fsm, snapshot);
+    // The snapshot takes one index, and a no-op entry follows it.
+    const nextMeta = (): SnapshotMeta => ({
+      ...snapshot.meta,
+      index: Math.max(this.#log.lastIndex, snapshot.meta.index) + 1,
+      term: this.#log.term,
+    });
+    const { reader } = await readChecked(this.#fsm, { meta: nextMeta(), reader: snapshot.reader });
     if (future.isSettled) return;
     const replace = async (): Promise<void> => {
       if (this.#role.state === RaftState.Shutdown) return;
-      await restoreFsm({ fsm: this.#fsm, logger: silentLogger }, checked);
-      // The snapshot takes one index, and a no-op entry follows it.
-      const index = Math.max(this.#log.lastIndex, checked.meta.index) + 1;
+      await restoreFsm({ fsm: this.#fsm, logger: silentLogger }, { meta: nextMeta(), reader });
+      const { index } = nextMeta();
       this.#log.lastIndex = index;
       this.#snapshotIndex = index;
       this.#lastSeen = { index, term: this.#log.term };

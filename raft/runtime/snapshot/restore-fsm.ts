@@ -10,10 +10,12 @@ import {
   newestSnapshot,
   type OpenSnapshot,
   type ReadCloserWrapper,
+  type RestoreReader,
   type SnapshotIdentity,
   type SnapshotMeta,
   type SnapshotStore,
 } from '../../ports/snapshot.ts';
+import type { SnapshotEnd } from '../../ports/stable.ts';
 import { silentTelemetry, type Telemetry } from '../metrics/telemetry.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
 
@@ -30,7 +32,8 @@ function normalizeChunk(chunk: Uint8Array): Uint8Array {
  * The stream from which an FSM reads its state. Counts bytes, and gives access to the store's own
  * stream.
  */
-class CountedReader implements CountingReader, ReadCloserWrapper {
+class CountedReader implements RestoreReader, CountingReader, ReadCloserWrapper {
+  readonly meta: SnapshotEnd;
   readonly #held: ReleasableReader;
   readonly #progress: SnapshotProgress;
   readonly #signal: AbortSignal | undefined;
@@ -39,11 +42,13 @@ class CountedReader implements CountingReader, ReadCloserWrapper {
   failure: Error | null = null;
 
   constructor(
+    { index, term }: SnapshotEnd,
     held: ReleasableReader,
     progress: SnapshotProgress,
     signal?: AbortSignal,
     stopwatch?: BlockStopwatch,
   ) {
+    this.meta = { index, term };
     this.#stopwatch = stopwatch;
     this.#signal = signal;
     this.#held = held;
@@ -128,7 +133,7 @@ async function readWith(
   const progress = new SnapshotProgress(logger, clock, message, meta.size, snapshotLogFields(meta));
   const held = new ReleasableReader(reader);
   try {
-    const counted = new CountedReader(held, progress, signal, stopwatch);
+    const counted = new CountedReader(meta, held, progress, signal, stopwatch);
     stopwatch?.enter();
     const restoring = method(counted);
     stopwatch?.leave();

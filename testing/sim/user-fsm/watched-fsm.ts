@@ -16,6 +16,7 @@ import {
   isConfigurationStore,
 } from '../../../raft/ports/fsm.ts';
 import { copyLog, type Log, type MaybePromise } from '../../../raft/ports/log.ts';
+import type { RestoreReader } from '../../../raft/ports/snapshot.ts';
 import { persistToBytes } from '../../fake/fake-snapshot.ts';
 import { allBytes } from '../../kit/all-bytes.ts';
 import { enterPlatform, type SimPlatform } from '../world/platform.ts';
@@ -177,20 +178,20 @@ export class WatchedFSM implements FSM {
     return open;
   }
 
-  async checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+  async checkRestore(reader: RestoreReader): Promise<void> {
     if (this.#fsm.checkRestore === undefined) return;
     const stream = inChunks(await allBytes(reader), this.#platform.random);
     enterPlatform(this.#platform);
-    return this.#fsm.checkRestore(stream);
+    return this.#fsm.checkRestore(Object.assign(stream, { meta: reader.meta }));
   }
 
-  async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+  async restore(reader: RestoreReader): Promise<void> {
     const bytes = await allBytes(reader);
     await this.#checkUnchanged();
     const stream = inChunks(bytes, this.#platform.random);
     await this.#call(
       () => 'restore()',
-      () => this.#fsm.restore(stream),
+      () => this.#fsm.restore(Object.assign(stream, { meta: reader.meta })),
     );
     const index = this.#comparison.lastIndexOf(bytes);
     const from = index === 0 ? 'a snapshot' : `the snapshot of entry ${index}`;
