@@ -22,7 +22,8 @@ export function detectFollowerDataLoss(
   node.logger.error(
     { peer: server.id, address: server.address, acknowledged: matchIndex, 'last-index': lastLog },
     'a follower has lost acknowledged entries (disk wiped or rolled back): ' +
-      'remove that server from the cluster and add it again',
+      'stop that server, remove its ID from the cluster, and reset it. A Raft node must return ' +
+      'under a new ID; see docs/operations/disaster-recovery.md#a-disk-is-lost',
   );
   peer.leadership.commitment.resetMatchIndex(server.id);
   peer.matchIndex = 0;

@@ -69,7 +69,8 @@ export function compareEntries(
       'ERR_CLUSTER_MISMATCH',
       `entry ${own.index} of term ${own.term} differs between server "${id}" at ${address} and ` +
         `server "${self.id}" at ${self.address}: they belong to separately bootstrapped clusters. ` +
-        'Check the peer addresses; to move a server to another cluster, stop and reset it first',
+        'Check the peer addresses; to move a server to another cluster, stop and reset it first. ' +
+        'A Raft node then needs a new ID',
     );
     node.rejectedPeers.record({ id, address }, 'cluster-mismatch', nowMs);
     const text = 'rejecting messages from another cluster';

@@ -145,7 +145,7 @@ describe('a reply from the wrong server', () => {
 
   it.each([
     ['c', 'reply from a different member'],
-    ['b.example', 'restart it with the expected ID as its localID'],
+    ['b.example', 'under the expected ID only with the original data directory'],
   ])('logs an error with a remedy when the sender is %s', (id, remedy) => {
     const { log, lines } = recordingLogger();
     const { node } = newLeader({ logger: log });

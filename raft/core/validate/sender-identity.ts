@@ -66,7 +66,8 @@ function clusterMismatchError(
     'ERR_CLUSTER_MISMATCH',
     `server "${sender.id}" at ${sender.address} belongs to cluster ${theirs}, but server ` +
       `"${node.self.id}" at ${node.self.address} belongs to cluster ${node.clusterID}. ` +
-      'Check the peer addresses; to move a server to another cluster, stop and reset it first',
+      'Check the peer addresses; to move a server to another cluster, stop and reset it first. ' +
+      'A Raft node then needs a new ID',
   );
   node.limitedLogger.error(
     'other cluster',
@@ -157,7 +158,9 @@ function replySenderError(
     isMember
       ? 'ignoring reply from a different member than expected: correct the address'
       : 'ignoring reply from a server whose ID is not in the configuration: ' +
-          'restart it with the expected ID as its localID, or correct the address',
+          'if it lost its data, remove the expected ID and add the new one. Restart it under the ' +
+          'expected ID only with the original data directory of that ID. If it is an unrelated ' +
+          'server, correct the address',
   );
   return new RaftError(
     'ERR_PEER_ID_MISMATCH',

@@ -13,7 +13,9 @@ import type { DurableState } from '../snapshot/durable-state.ts';
 import type { ReadableSnapshots } from '../snapshot/restore-fsm.ts';
 
 /** The remedy for a database that does not match the node's stores. */
-const REJOIN_ADVICE = `run "${QUORATE} reset DIR" and rejoin this server with a new database`;
+const REJOIN_ADVICE =
+  `run "${QUORATE} reset DIR" and rejoin this server with a new database. ` +
+  'A Raft node must rejoin under a new ID';
 
 interface StartupStores {
   readonly stable: StableStore;
