@@ -173,7 +173,8 @@ export interface Config {
    * after a leader announces a restore, unless pre-vote is disabled: one voter without pre-vote is
    * enough to fail a restore that blocks. A leader waits this long for its followers. If the leader
    * is partitioned during a restore, the cluster can be unavailable for about this long. That
-   * leader can also report `Leader` for this long, even if it already has a successor. From 0 to
+   * leader can also report `Leader` for this long, even if it already has a successor. `addVoter`
+   * also waits this long for a silent server that is installing its snapshot. From 0 to
    * 86,400,000. Default: 60,000. No Go equivalent.
    */
   restoreGracePeriod?: number;

@@ -140,6 +140,15 @@ export class SettableFuture<T> implements IndexFuture<T> {
     else this.#moreCallbacks.push(run);
   }
 
+  /** Gives `other` the index of this future now, and its result when it settles. */
+  forwardTo(other: SettableFuture<T>): void {
+    other.setIndex(this.#index);
+    this.whenSettled(() => {
+      if (this.#error === null) other.succeed(this.#value as T);
+      else other.fail(this.#error);
+    });
+  }
+
   #runCallbacks(): void {
     this.#firstCallback?.();
     for (const run of this.#moreCallbacks ?? []) run();

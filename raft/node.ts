@@ -185,6 +185,13 @@ export interface RaftNode {
    * it has nearly caught up (thesis §4.2.1). Leader only. Requires protocol version 2 or later. Go:
    * `Raft.AddVoter`.
    *
+   * A repeated call with the same ID and address shares the running catch-up and its result. Each
+   * call has its own `prevIndex` check, and aborting one call does not fail another. Unlike in Go, a
+   * later membership change can overtake the catch-up, so await this call if the order matters.
+   *
+   * A voter's address changes only if the server at the new address has that voter's entries. A
+   * server that lost its data must be added under a new ID; see `loadOrCreateServerID`.
+   *
    * A removed server without pre-vote may return with a newer term than the leader's. The leader
    * then adds it as a nonvoter and steps down, and the call fails with {@link ErrLeadershipLost}.
    * Retry on the next leader to promote it, with the new `prevIndex` if you pass one. The server
@@ -213,7 +220,9 @@ export interface RaftNode {
    * Adds a non-voting server, or changes a member's address. An unreachable server is still added,
    * because nonvoters do not affect quorum. A server that appears to hold another cluster's data is
    * rejected. Requires protocol version 3. See {@link RaftNode.addVoter} for parameters and errors.
-   * Go: `Raft.AddNonvoter`.
+   *
+   * As in Go, a voter keeps its vote. Its new address is checked as in `addVoter`, so the server must
+   * be reachable there. Go: `Raft.AddNonvoter`.
    */
   addNonvoter(
     id: ServerID,

@@ -142,8 +142,12 @@ export type NonBlockingEffect =
   | { readonly kind: 'settle'; readonly requestID: RequestID; readonly value: unknown }
   /** Returns an error to the local caller or the remote sender. */
   | { readonly kind: 'fail'; readonly requestID: RequestID; readonly error: Error }
-  /** Settles this request's future with the result of entry `index`. */
-  | { readonly kind: 'bindEntry'; readonly requestID: RequestID; readonly index: number }
+  /** Settles the futures of these requests with the result of entry `index`. */
+  | {
+      readonly kind: 'bindEntry';
+      readonly requestIDs: readonly RequestID[];
+      readonly index: number;
+    }
   | { readonly kind: 'observe'; readonly data: Observed }
   | { readonly kind: 'leadership'; readonly isLeader: boolean }
   /** Allows the store to delete the log up to `upTo`. */

@@ -274,15 +274,17 @@ export class Progress {
  * responded must not count toward a quorum.
  */
 export interface CatchUp {
+  /** The change that every request asks for. Its `prevIndex` is 0, because each has its own. */
   readonly change: ConfigurationChange;
-  readonly requestID: RequestID;
+  /** The `prevIndex` of each request that waits for this catch-up. */
+  readonly requests: Map<RequestID, number>;
   /**
    * The existing replication state for a non-voter; otherwise temporary state outside any quorum.
    */
   readonly peer: Progress;
   /**
    * The match index of a voter that is changing its address, or null for any other server. The log
-   * at the new address must reach this index.
+   * at the new address must reach this index, and must not be empty.
    */
   readonly acknowledged: number | null;
   /** A pass ends when the server has all entries that were committed at its start. */

@@ -80,7 +80,7 @@ describe('a configuration change', () => {
     ]);
     const added = singleEffect(out, 'startAppend').entries;
     expect(added).toEqual([{ ...configurationEntry(3, 2, four), appendedAt: expect.anything() }]);
-    expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestID: REQUEST_ID, index: 3 });
+    expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestIDs: [REQUEST_ID], index: 3 });
     const observation = { kind: 'PeerObservation', removed: false, peer: server('d') };
     expect(singleEffect(out, 'observe').data).toEqual(observation);
     expect(effectsOfKind(out, 'sendAppend').at(-1)).toMatchObject({

@@ -29,6 +29,7 @@ import {
   isNonvoter,
   mustCatchUp,
   serverNotReadyError,
+  shareCatchUp,
   startCatchUp,
 } from './new-server.ts';
 import { needsQuorumCheck, removalQuorumError, startQuorumCheck } from './removal.ts';
@@ -69,26 +70,23 @@ export const onChangeConfiguration: Handler<'changeConfiguration'> = (
     // This leader's removal is committed, and it is about to shut down.
     return out.fail(requestID, ErrNotLeader);
   }
-  const running = leadership.catchUps.get(change.serverID);
-  if (running !== undefined && mustCatchUp(node, change)) {
-    const error = serverNotReadyError(
-      { change },
-      `${running.change.serverAddress} is already being added`,
-    );
-    return out.fail(requestID, error);
-  }
   const next = configurationAfter(node, change, requestID, out);
   if (next === null) return;
+  const running = leadership.catchUps.get(change.serverID);
+  if (mustCatchUp(node, change)) {
+    if (running !== undefined) return shareCatchUp(running, change, requestID, out);
+    const requests = new Map([[requestID, change.prevIndex]]);
+    return startCatchUp(node, leadership, change, requests, now, out);
+  }
   if (running !== undefined) {
     const command = configurationChangeCommandToString(change.command);
     finishCatchUp(running, serverNotReadyError(running, `superseded by ${command}`), out);
   }
-  if (mustCatchUp(node, change)) startCatchUp(node, leadership, change, requestID, now, out);
-  else if (needsQuorumCheck(node, change)) {
+  if (needsQuorumCheck(node, change)) {
     const removal = startQuorumCheck(node, leadership, { change, requestID }, now, out);
     // The leader may be the only voter that remains.
     onDecideRemoval(node, { kind: 'decideRemoval', removal }, now, out);
-  } else changeConfiguration(node, leadership, change, next, requestID, now, out);
+  } else changeConfiguration(node, leadership, change, next, [requestID], now, out);
 };
 
 /**
@@ -106,7 +104,7 @@ export const onDecideRemoval: Handler<'decideRemoval'> = (node, { removal }, now
   if (quorumError !== null) return out.fail(requestID, quorumError);
   if (leadership.transfer !== null) return out.fail(requestID, ErrLeadershipTransferInProgress);
   const next = configurationAfter(node, change, requestID, out);
-  if (next !== null) changeConfiguration(node, leadership, change, next, requestID, now, out);
+  if (next !== null) changeConfiguration(node, leadership, change, next, [requestID], now, out);
 };
 
 /**
@@ -135,13 +133,32 @@ function configurationAfter(
   }
 }
 
-/** Appends a configuration. The request, if any, resolves when the entry is committed. */
+/**
+ * Checks each request of a catch-up against its own `prevIndex`, and drops those that fail. Returns
+ * the new configuration, or null if no request remains.
+ */
+function configurationAfterCatchUp(
+  node: NodeState,
+  change: ConfigurationChange,
+  requests: CatchUp['requests'],
+  out: Effects,
+): Configuration | null {
+  let accepted: Configuration | null = null;
+  for (const [requestID, prevIndex] of requests) {
+    const next = configurationAfter(node, { ...change, prevIndex }, requestID, out);
+    if (next === null) requests.delete(requestID);
+    else accepted = next;
+  }
+  return accepted;
+}
+
+/** Appends a configuration. The requests resolve when the entry is committed. */
 function changeConfiguration(
   node: NodeState,
   leadership: Leadership,
   change: ConfigurationChange,
   next: Configuration,
-  requestID: RequestID | null,
+  requestIDs: readonly RequestID[],
   now: Now,
   out: Effects,
 ): void {
@@ -160,7 +177,7 @@ function changeConfiguration(
   const commitsAlone = change.unchecked === true && !hasOtherVoter(node);
   const index = dispatch(node, leadership, [proposal], now, out);
   if (commitsAlone) leadership.commitment.commitAlone(node.self.id, index);
-  if (requestID !== null) out.push({ kind: 'bindEntry', requestID, index });
+  if (requestIDs.length > 0) out.push({ kind: 'bindEntry', requestIDs, index });
   if (leadership.commitment.setConfiguration(next)) {
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
   }
@@ -174,7 +191,7 @@ function changeConfiguration(
  * known to be alive. If another change or a transfer is in progress, the next reply retries.
  */
 export const onCatchUp: Handler<'catchUp'> = (node, { catchUp }, now, out) => {
-  const { change, requestID, peer } = catchUp;
+  const { change, requests, peer } = catchUp;
   const { leadership } = peer;
   if (node.leadership !== leadership || catchUpOf(peer) !== catchUp) return;
   catchUp.reported = false;
@@ -188,8 +205,10 @@ export const onCatchUp: Handler<'catchUp'> = (node, { catchUp }, now, out) => {
   }
   if (!isReady || leadership.transfer !== null || isRemoved(node)) return;
   if (!acceptsConfigurationChange(node, catchUp)) return;
-  const next = configurationAfter(node, change, requestID, out);
-  if (next !== null) changeConfiguration(node, leadership, change, next, requestID, now, out);
+  const next = configurationAfterCatchUp(node, change, requests, out);
+  if (next !== null) {
+    changeConfiguration(node, leadership, change, next, [...requests.keys()], now, out);
+  }
   // `updatePeers` now owns the peer of a new member, so its replication does not end here.
   finishCatchUp(catchUp, null, out);
 };
@@ -202,7 +221,7 @@ export const onCatchUp: Handler<'catchUp'> = (node, { catchUp }, now, out) => {
  * lets the server's term depose it.
  */
 function addWithNewerTerm(node: NodeState, catchUp: CatchUp, now: Now, out: Effects): void {
-  const { change, requestID } = catchUp;
+  const { change, requests } = catchUp;
   const { leadership } = catchUp.peer;
   if (leadership.transfer !== null) {
     return finishCatchUp(catchUp, ErrLeadershipTransferInProgress, out);
@@ -215,22 +234,29 @@ function addWithNewerTerm(node: NodeState, catchUp: CatchUp, now: Now, out: Effe
   finishCatchUp(catchUp, null, out);
   // A voter that is added as a nonvoter keeps its vote, and changes only its address.
   const asNonvoter = { ...change, command: ConfigurationChangeCommand.AddNonvoter };
-  const next = configurationAfter(node, asNonvoter, requestID, out);
+  const next = configurationAfterCatchUp(node, asNonvoter, requests, out);
   if (next === null) return;
   const mustPromote = !isNonvoter(catchUp) && !hasVote(next, change.serverID);
-  changeConfiguration(node, leadership, asNonvoter, next, mustPromote ? null : requestID, now, out);
+  const requestIDs = mustPromote ? [] : [...requests.keys()];
+  changeConfiguration(node, leadership, asNonvoter, next, requestIDs, now, out);
   const peer = leadership.peers.get(change.serverID);
   if (peer !== undefined) peer.ignoreTermUntilIndex = node.configurations.latestIndex;
-  // The request stays open, and normally fails when the leader steps down.
-  if (mustPromote) startCatchUp(node, leadership, change, requestID, now, out);
+  // The requests stay open, and normally fail when the leader steps down.
+  if (mustPromote) startCatchUp(node, leadership, change, requests, now, out);
 }
 
-/** Cancels a pending membership change. A server that is already a nonvoter remains one. */
+/**
+ * Cancels a pending membership change, unless another request shares it. A server that is already a
+ * nonvoter remains one.
+ */
 export const onStopCatchUp: Handler<'stopCatchUp'> = (node, { requestID }, _now, out) => {
   const { leadership } = node;
   if (leadership?.removal?.requestID === requestID) leadership.removal = null;
   for (const catchUp of leadership?.catchUps.values() ?? []) {
-    if (catchUp.requestID === requestID) finishCatchUp(catchUp, null, out);
+    if (!catchUp.requests.delete(requestID)) continue;
+    if (catchUp.requests.size === 0) finishCatchUp(catchUp, null, out);
+    // The main loop skips a `catchUp` input that still includes an aborted request.
+    else if (catchUp.reported) out.push({ kind: 'post', input: { kind: 'catchUp', catchUp } });
   }
 };
 

@@ -59,7 +59,7 @@ describe('a new voter', () => {
       last: 2,
     });
     const out = runMainLoop(node, ackEntries(node, catchUpEffects));
-    expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestID: REQUEST_ID, index: 3 });
+    expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestIDs: [REQUEST_ID], index: 3 });
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
     expect(peerOf(node, 'd')).toBe(probe.peer);
     expect(leadershipOf(node).catchUps.size).toBe(0);
@@ -225,6 +225,20 @@ describe('a new voter', () => {
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
   });
 
+  it.each([
+    ['this attempt', true, /timed out after 1m0s while it was installing a snapshot/],
+    ['an earlier attempt', false, /timed out after 20s. It may be installing a snapshot/],
+  ])('is not reported as down while it installs a snapshot from %s', (_, isSending, text) => {
+    const node = establishedLeader();
+    const { peer } = add(node, 'd');
+    if (isSending) peer.state = 'snapshot';
+    let out = new Effects();
+    for (let ticks = 0; ticks < 100 && out.list.length === 0; ticks += 1) {
+      out = stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'catchUp' });
+    }
+    expect(runMainLoop(node, out).list.at(-1)).toEqual(failure(text));
+  });
+
   it('is added immediately with unchecked, as in Go', () => {
     const node = establishedLeader();
     change(node, 'd', { unchecked: true });
@@ -293,6 +307,15 @@ describe('while a new voter catches up', () => {
     expect(hasVote(node.configurations.latest, 'd')).toBe(false);
   });
 
+  it('completes a shared request if the other is canceled just as the server is ready', () => {
+    const node = establishedLeader();
+    const probe = add(node, 'd');
+    change(node, 'd', {}, 9);
+    ackEntries(node, respondToProbe(node, probe));
+    const out = runMainLoop(node, step(node, { kind: 'stopCatchUp', requestID: REQUEST_ID }));
+    expect(singleEffect(out, 'bindEntry').requestIDs).toEqual([9]);
+  });
+
   it('ignores late replies after cancellation', () => {
     const node = establishedLeader();
     const probe = add(node, 'd');
@@ -351,6 +374,31 @@ describe('AddVoter for an existing member', () => {
     const out = runMainLoop(node, respondToProbe(node, add(node, 'b', { serverAddress: 'b:9' })));
     const text = /acknowledged entry 2, but its log ends at 0: it has lost data/;
     expect(out.list.at(-1)).toEqual(failure(text));
+  });
+
+  describe.each(['AddVoter', 'AddNonvoter'] as const)('when %s moves a voter', (name) => {
+    const move = { command: Command[name], serverAddress: 'new:1' };
+
+    it.each([
+      ['the leader', 'a', /acknowledged entry 2.*new ID/],
+      ['a follower', 'b', /acknowledged entry 2.*new ID/],
+      ['a follower that this leader has never reached', 'c', /empty server.*new ID/],
+    ])('does not give the vote of %s to an empty server', (_, id, text) => {
+      const node = establishedLeader();
+      const out = runMainLoop(node, respondToProbe(node, add(node, id, move)));
+      expect(out.list.at(-1)).toEqual(failure(text));
+      expect(node.configurations.latestIndex).toBe(1);
+    });
+
+    it.each(['a', 'b', 'c'])('moves %s only once it has replied with its entries', (id) => {
+      const node = establishedLeader();
+      const probe = add(node, id, move);
+      const timer = { kind: 'peerTimer', peer: probe.peer, timer: 'catchUp' } as const;
+      expect(stepPeerLoop(node, timer).list).toEqual([]);
+      runMainLoop(node, respondToProbe(node, probe, { lastLog: 2, term: 2 }));
+      const moved = { suffrage: ServerSuffrage.Voter, id, address: 'new:1' };
+      expect(node.configurations.latest.servers).toContainEqual(moved);
+    });
   });
 
   it('skips the probe if nothing would change', () => {

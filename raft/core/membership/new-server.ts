@@ -10,7 +10,7 @@ import {
   ServerSuffrage,
   serverOf,
 } from '../../configuration.ts';
-import { codeOf, hasCode } from '../../errors.ts';
+import { codeOf, ErrEnqueueTimeout, hasCode } from '../../errors.ts';
 import type { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { Now, PeerInput, RPCOutcome } from '../input.ts';
@@ -21,7 +21,7 @@ import { type CatchUp, type Leadership, Progress, type RequestID } from '../stat
 import { type FormerMember, isFormerMember } from '../validate/former-members.ts';
 import { isFromThisCluster, verifyOutcome } from '../validate/sender-identity.ts';
 
-const RESET_HINT = `Run "${QUORATE} reset DIR" on that server`;
+const RESET_HINT = `Run "${QUORATE} reset DIR" on that server, and add it under a new ID`;
 
 /** The number of passes in which a new server must catch up. The thesis calls them rounds. */
 const MAX_PASSES = 10;
@@ -30,6 +30,8 @@ const MAX_PASSES = 10;
  * consecutive failed log requests.
  */
 const MAX_FAILURES = 10;
+/** The number of requests that can share a catch-up. A client may repeat its join without end. */
+const MAX_REQUESTS = 1024;
 
 type NewServerReply = Extract<PeerInput, { readonly outcome: unknown }>;
 type Reply = AppendEntriesResponse | InstallSnapshotResponse;
@@ -42,17 +44,19 @@ export function mustCatchUp(node: NodeState, change: ConfigurationChange): boole
   const { command, serverID: id, serverAddress: address, unchecked = false } = change;
   if (unchecked) return false;
   const known = serverOf(node.configurations.latest, id);
-  if (command === ConfigurationChangeCommand.AddNonvoter) return known === undefined;
-  if (command !== ConfigurationChangeCommand.AddVoter) return false;
-  return known?.suffrage !== ServerSuffrage.Voter || known.address !== address;
+  const isAddVoter = command === ConfigurationChangeCommand.AddVoter;
+  if (!isAddVoter && command !== ConfigurationChangeCommand.AddNonvoter) return false;
+  // AddNonvoter does not demote a voter, so both commands move its vote to the new address.
+  if (known?.suffrage === ServerSuffrage.Voter) return known.address !== address;
+  return isAddVoter || known === undefined;
 }
 
 /**
- * Returns true for AddNonvoter, where the leader checks the server's data but does not wait for it
- * to catch up.
+ * Returns true if the server is joining as a nonvoter. The leader then checks the server's data, but
+ * does not wait for it to catch up.
  */
-export function isNonvoter({ change }: Pick<CatchUp, 'change'>): boolean {
-  return change.command === ConfigurationChangeCommand.AddNonvoter;
+export function isNonvoter({ change, acknowledged }: CatchUp): boolean {
+  return change.command === ConfigurationChangeCommand.AddNonvoter && acknowledged === null;
 }
 
 /** Starts probing and catching up the server that `change` adds. Other changes may proceed. */
@@ -60,7 +64,7 @@ export function startCatchUp(
   node: NodeState,
   leadership: Leadership,
   change: ConfigurationChange,
-  requestID: RequestID,
+  requests: CatchUp['requests'],
   now: Now,
   out: Effects,
 ): void {
@@ -72,11 +76,13 @@ export function startCatchUp(
   const peer = isMember ? known : new Progress(leadership, newcomer, nextIndex, now.ms);
   if (!isMember) peer.joining = 'verifying';
   const isVoter = hasVote(node.configurations.latest, id);
+  // The leader has no `Progress` for itself.
+  const matchIndex = known?.matchIndex ?? leadership.commitment.matchIndexOf(id);
   leadership.catchUps.set(id, {
-    change,
-    requestID,
+    change: { ...change, prevIndex: 0 },
+    requests,
     peer,
-    acknowledged: isVoter ? (known?.matchIndex ?? 0) : null,
+    acknowledged: isVoter ? (matchIndex ?? 0) : null,
     pass: 1,
     passStartedMs: now.ms,
     passEnd: isVoter ? 0 : node.commitIndex,
@@ -87,11 +93,25 @@ export function startCatchUp(
     hasNewerTerm: false,
     reported: false,
   });
-  if (!isNonvoter({ change })) {
+  if (change.command === ConfigurationChangeCommand.AddVoter) {
     node.logger.info({ 'server-id': id, 'server-addr': address }, 'catching up new voter');
   }
   out.setPeerTimer(peer, 'catchUp', node.config.electionTimeoutMs);
   sendHeartbeat(node, peer, out);
+}
+
+/** Lets a repeated request wait for the running catch-up, and rejects any other request. */
+export function shareCatchUp(
+  running: CatchUp,
+  change: ConfigurationChange,
+  requestID: RequestID,
+  out: Effects,
+): void {
+  const { command, serverAddress } = running.change;
+  if (change.command !== command || change.serverAddress !== serverAddress) {
+    out.fail(requestID, serverNotReadyError({ change }, `${serverAddress} is already being added`));
+  } else if (running.requests.size >= MAX_REQUESTS) out.fail(requestID, ErrEnqueueTimeout);
+  else running.requests.set(requestID, change.prevIndex);
 }
 
 /** Returns the catch-up in progress for this peer, if any. */
@@ -102,7 +122,7 @@ export function catchUpOf(peer: Progress): CatchUp | undefined {
 
 /** Finishes a catch-up, and stops replication unless the peer is a member. */
 export function finishCatchUp(catchUp: CatchUp, error: Error | null, out: Effects): void {
-  const { peer, requestID } = catchUp;
+  const { peer, requests } = catchUp;
   const { leadership } = peer;
   leadership.catchUps.delete(peer.server.id);
   out.setPeerTimer(peer, 'catchUp', null);
@@ -116,7 +136,8 @@ export function finishCatchUp(catchUp: CatchUp, error: Error | null, out: Effect
     }
     out.push({ kind: 'closePipeline', peer });
   }
-  if (error !== null) out.fail(requestID, error);
+  if (error === null) return;
+  for (const requestID of requests.keys()) out.fail(requestID, error);
 }
 
 /** Creates the error explaining why a server was not added. */
@@ -125,8 +146,8 @@ export function serverNotReadyError(
   reason: string,
 ): RaftError {
   const { serverID: id, serverAddress: address } = change;
-  const what = isNonvoter({ change }) ? 'did not become a nonvoter' : 'did not become a voter';
-  const text = `${id} at ${address} ${what}: ${reason}`;
+  const role = change.command === ConfigurationChangeCommand.AddVoter ? 'voter' : 'nonvoter';
+  const text = `${id} at ${address} did not become a ${role}: ${reason}`;
   return new RaftError('ERR_SERVER_NOT_READY', text);
 }
 
@@ -221,11 +242,17 @@ function hasUnverifiedData(node: NodeState, peer: Progress, reply: Reply): boole
 
 /** Checks that a voter with a new address still has the entries it acknowledged. */
 function dataLossReason(acknowledged: number, reply: Reply): string | null {
-  if (reply.kind !== 'AppendEntriesResponse' || reply.lastLog >= acknowledged) return null;
-  return (
-    `the voter acknowledged entry ${acknowledged}, but its log ends at ${reply.lastLog}: ` +
-    'it has lost data. Remove it, then add it as a new server'
-  );
+  if (reply.kind !== 'AppendEntriesResponse') return null;
+  const advice =
+    'Start that server under a new ID. If it replaces the voter, remove the old ID first';
+  if (reply.lastLog < acknowledged) {
+    return (
+      `the voter acknowledged entry ${acknowledged}, but its log ends at ${reply.lastLog}: ` +
+      `it has lost data, or is another server with the same ID. ${advice}`
+    );
+  }
+  // This leader does not know what the voter acknowledged to earlier leaders.
+  return reply.lastLog === 0 ? `an existing vote cannot move to an empty server. ${advice}` : null;
 }
 
 /**
@@ -297,12 +324,23 @@ export function advanceCatchUp(
   } else if (peer.matchIndex >= catchUp.passEnd) postCatchUp(catchUp, out);
 }
 
-/** Returns the remedy to suggest for an unresponsive server. */
-function noResponseHint({ lastError }: CatchUp): string {
-  const wasClosed = hasCode(lastError, 'ERR_CONNECTION_LOST');
-  return wasClosed
+/** Explains why a server has been silent for `silentMs`, and suggests a remedy. */
+function silenceReason({ peer, lastError }: CatchUp, silentMs: number): string {
+  const time = formatDuration(silentMs);
+  if (peer.state === 'snapshot') {
+    return `timed out after ${time} while it was installing a snapshot. Check its logs, and try again`;
+  }
+  // A request can wait behind a snapshot from an earlier attempt, or from an earlier leader.
+  if (lastError === null || hasCode(lastError, 'ERR_TRANSPORT_TIMEOUT')) {
+    return (
+      `timed out after ${time}. It may be installing a snapshot, or be unreachable. ` +
+      'Check its logs and its address, and try again'
+    );
+  }
+  const remedy = hasCode(lastError, 'ERR_CONNECTION_LOST')
     ? 'Check its logs to see why it closed the connection'
     : 'Start the server first';
+  return `no response for ${time} (${lastError.message}). ${remedy}`;
 }
 
 /**
@@ -316,12 +354,13 @@ export function onCatchUpTimer(node: NodeState, peer: Progress, out: Effects): v
     peer.lastContactMs > catchUp.lastContactMs ? 0 : catchUp.silentTimeouts + 1;
   catchUp.lastContactMs = peer.lastContactMs;
   if (isNonvoter(catchUp)) postCatchUp(catchUp, out);
-  const cause = catchUp.lastError === null ? '' : ` (${catchUp.lastError.message})`;
-  if (catchUp.silentTimeouts >= MAX_FAILURES) {
-    const time = formatDuration(MAX_FAILURES * electionTimeoutMs);
-    const text = `no response for ${time}${cause}. ${noResponseHint(catchUp)}`;
-    catchUp.failure = serverNotReadyError(catchUp, text);
+  const silentMs = catchUp.silentTimeouts * electionTimeoutMs;
+  // An FSM may block the server's event loop while it restores a snapshot.
+  const mayBeRestoring = peer.state === 'snapshot' && silentMs < node.config.restoreGraceMs;
+  if (catchUp.silentTimeouts >= MAX_FAILURES && !mayBeRestoring) {
+    catchUp.failure = serverNotReadyError(catchUp, silenceReason(catchUp, silentMs));
   } else if (peer.failures >= MAX_FAILURES) {
+    const cause = catchUp.lastError === null ? '' : ` (${catchUp.lastError.message})`;
     const text = `replication failed ${peer.failures} times in a row${cause}`;
     catchUp.failure = serverNotReadyError(catchUp, text);
   }

@@ -68,7 +68,7 @@ describe('adding a server that has a newer term', () => {
     const node = leader();
     const out = runMainLoop(node, respondToProbe(node, add(node, id, more), NEWER));
     expect(serverOf(node.configurations.latest, id)).toEqual(expected);
-    expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestID: REQUEST_ID, index: 3 });
+    expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestIDs: [REQUEST_ID], index: 3 });
   });
 
   it.each([

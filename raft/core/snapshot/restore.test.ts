@@ -92,7 +92,7 @@ describe('a user restore', () => {
     expect(singleEffect(out, 'startAppend').entries).toMatchObject([
       { index: 52, term: 2, type: LogType.LogNoop },
     ]);
-    expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestID: REQUEST_ID, index: 52 });
+    expect(singleEffect(out, 'bindEntry')).toMatchObject({ requestIDs: [REQUEST_ID], index: 52 });
     expect(node).toMatchObject({ snapshotIndex: 51, snapshotTerm: 2, lastApplied: 51 });
     expect(node.terms.runs).toEqual([{ first: 52, last: 52, term: 2 }]);
   });

@@ -137,5 +137,5 @@ export const onRestoreStored: Handler<'restoreStored'> = (node, { error }, now, 
   const noop = { type: LogType.LogNoop, data: null, extensions: null };
   const noopIndex = dispatch(node, leadership, [noop], now, out);
   leadership.restoreGrace = { noopIndex, deadlineMs: now.ms + node.config.restoreGraceMs };
-  out.push({ kind: 'bindEntry', requestID, index: noopIndex });
+  out.push({ kind: 'bindEntry', requestIDs: [requestID], index: noopIndex });
 };

@@ -16,6 +16,7 @@ import { isPreVoting } from '../../core/election/election.ts';
 import type { MainInput, Now } from '../../core/input.ts';
 import { stepMain } from '../../core/step.ts';
 import { asError, codeOf } from '../../errors.ts';
+import { EntryFuture } from '../../future.ts';
 import type { ObservationData } from '../../observation.ts';
 import { type CommitTrackingLogStore, isCommitTracking, type Log } from '../../ports/log.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
@@ -215,7 +216,7 @@ export class EffectRunner {
     reply: ({ requestID, reply }) => void this.#context.pendingReplies.settle(requestID, reply),
     settle: ({ requestID, value }) => void this.#context.pendingReplies.settle(requestID, value),
     fail: ({ requestID, error }) => void this.#context.pendingReplies.fail(requestID, error),
-    bindEntry: ({ requestID, index }) => void this.#bindEntry(requestID, index),
+    bindEntry: ({ requestIDs, index }) => void this.#bindEntry(requestIDs, index),
     drainSnapshot: ({ requestID }) => this.#handlers.receiver.drain(requestID),
     apply: ({ upTo }) => this.#applyUpTo(upTo),
     failInFlight: ({ after, error }) => {
@@ -328,11 +329,17 @@ export class EffectRunner {
     }
   }
 
-  #bindEntry(requestID: number, index: number): void {
-    const waiter = this.#context.pendingReplies.take(requestID);
-    if (waiter === undefined) return;
-    assert(waiter instanceof EntryWaiter, `request ${requestID} cannot be bound to an entry`);
-    this.#context.inFlight.bind(index, waiter.future);
+  #bindEntry(requestIDs: readonly number[], index: number): void {
+    const { pendingReplies, inFlight } = this.#context;
+    // Each caller can still abort its own future, so none of those can stand for the entry.
+    const entry = new EntryFuture();
+    inFlight.bind(index, entry);
+    for (const requestID of requestIDs) {
+      const waiter = pendingReplies.take(requestID);
+      if (waiter === undefined) continue;
+      assert(waiter instanceof EntryWaiter, `request ${requestID} cannot be bound to an entry`);
+      entry.forwardTo(waiter.future);
+    }
   }
 }
 

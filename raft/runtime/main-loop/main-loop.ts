@@ -292,7 +292,9 @@ export class MainLoop {
   #shouldHandle(input: MainInput): boolean {
     const { pendingReplies } = this.#context;
     if (input.kind === 'timer') return this.#timers.consumeFired(input.timer);
-    if (input.kind === 'catchUp') return pendingReplies.has(input.catchUp.requestID);
+    if (input.kind === 'catchUp') {
+      return [...input.catchUp.requests.keys()].every((id) => pendingReplies.has(id));
+    }
     if (input.kind === 'decideRemoval') return pendingReplies.has(input.removal.requestID);
     if (input.kind !== 'restore' && input.kind !== 'appendEntries') return true;
     return pendingReplies.has(input.requestID);
