@@ -150,13 +150,16 @@ export class StoreReader {
 
   /**
    * Yields the log in index order. Each entry in a log segment counts as a block of one entry, and
-   * comes with the commit index at the time it was written.
+   * comes with the segment's path and the commit index at the time it was written.
    */
-  async *blocks(): AsyncGenerator<StoredBlock & { readonly commitIndex?: number }, void> {
+  async *blocks(): AsyncGenerator<
+    StoredBlock & Partial<Pick<SegmentEntry, 'path' | 'commitIndex'>>,
+    void
+  > {
     yield* storedBlocks(this.#file, this.#reportInDataFile);
-    for await (const { index, record, seed, commitIndex } of this.segmentEntries()) {
+    for await (const { path, index, record, seed, commitIndex } of this.segmentEntries()) {
       const read = () => [decodeRecord(index, record, seed)];
-      yield { first: index, last: index, commitIndex, read };
+      yield { path, first: index, last: index, commitIndex, read };
     }
   }
 

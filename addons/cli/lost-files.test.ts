@@ -67,7 +67,9 @@ it.each([
     const at = (corruptIndex - 1) * SECTOR_BYTES + 48;
     await writeFile(file, (await readFile(file)).fill(0xff, at, at + 1));
     const advice = remedyAdvice(remedy, false).map(labelAdvice);
-    expect((await verify(directory)).lines.slice(-advice.length)).toEqual(advice);
+    const { lines } = await verify(directory);
+    expect(lines.slice(-advice.length)).toEqual(advice);
+    expect(lines.join('\n')).toContain(`bad: ${file}, index ${corruptIndex}: `);
   },
 );
 
@@ -78,6 +80,7 @@ it('detects a missing snapshot after the entire log was compacted', async () => 
   await store.close();
   const { lines } = await verify(directory);
   expect(lines.join('\n')).toMatch(/^bad: .*expected a snapshot up to entry 7 of term 2/m);
+  expect(lines.join('\n')).not.toContain('data.mdb');
 });
 
 it.each([

@@ -49,29 +49,40 @@ function skipUnreadable({ unreadable }: StoredLog, from: number): number {
 }
 
 /** Checks the order of the entries, and the current term. */
-function checkOrder(path: string, log: StoredLog, covered: number): Finding[] {
+function checkOrder(log: StoredLog, covered: number): Finding[] {
   const found: Finding[] = [];
-  const add = (where: string, what: string) =>
-    found.push({ where: `${path}, ${where}`, what, remedy: 'replace-node' });
+  const add = (where: string, what: string) => found.push({ where, what, remedy: 'replace-node' });
   log.runs.forEach((run, at) => {
     const before = log.runs[at - 1];
     if (before === undefined) return;
     const missing = skipUnreadable(log, Math.max(before.last, covered) + 1);
     if (missing < run.first) {
-      add(`index ${missing}`, `missing: the log resumes at ${run.first}, no snapshot covers it`);
+      add(
+        `${log.entriesPath}, index ${missing}`,
+        `missing: the log resumes at ${run.first}, no snapshot covers it`,
+      );
     }
     if (run.term < before.term) {
-      add(`index ${run.first}`, `its term ${run.term} is below ${before.term}, the term before it`);
+      add(
+        `${log.entriesPath}, index ${run.first}`,
+        `its term ${run.term} is below ${before.term}, the term before it`,
+      );
     }
   });
   const lastTerm = Math.max(0, ...log.runs.map(({ term }) => term));
   // Without a readable current term, this check is skipped.
   const currentTerm = log.currentTerm ?? Number.POSITIVE_INFINITY;
   if (currentTerm < lastTerm) {
-    add('CurrentTerm', `term ${currentTerm} is below ${lastTerm}, the term of an entry`);
+    add(
+      `${log.stablePath}, CurrentTerm`,
+      `term ${currentTerm} is below ${lastTerm}, the term of an entry`,
+    );
   }
   if (log.voteTerm > currentTerm) {
-    add('LastVoteTerm', `term ${log.voteTerm} is ahead of the current term ${currentTerm}`);
+    add(
+      `${log.stablePath}, LastVoteTerm`,
+      `term ${log.voteTerm} is ahead of the current term ${currentTerm}`,
+    );
   }
   return found;
 }
@@ -81,10 +92,14 @@ function hasEntry(log: StoredLog, { index, term }: StoredLog['neededSnapshot']):
 }
 
 /** Checks that the log continues the newest valid snapshot. */
-function checkContinuity(path: string, log: StoredLog, snapshots: StoredSnapshots): Finding[] {
+function checkContinuity(
+  snapshotsPath: string,
+  log: StoredLog,
+  snapshots: StoredSnapshots,
+): Finding[] {
   const found: Finding[] = [];
   const add = (where: string, what: string, isSnapshotFault = false) =>
-    found.push({ where: `${path}, ${where}`, what, remedy: 'replace-node', isSnapshotFault });
+    found.push({ where, what, remedy: 'replace-node', isSnapshotFault });
   const newest = snapshots.good[0];
   // The node deletes such a log when it starts: the snapshot has replaced it.
   const lastTerm = log.runs.at(-1)?.term ?? 0;
@@ -94,13 +109,17 @@ function checkContinuity(path: string, log: StoredLog, snapshots: StoredSnapshot
   if (first > covered + 1 && skipUnreadable(log, covered + 1) === covered + 1) {
     const until =
       newest === undefined ? 'there is no valid snapshot' : `snapshots end at ${covered}`;
-    add(`index ${covered + 1}`, `missing: the log starts at ${first}, and ${until}`, true);
+    add(
+      `${snapshotsPath}, index ${covered + 1}`,
+      `missing: the log starts at ${first}, and ${until}`,
+      true,
+    );
   }
   const { index: needed, term } = log.neededSnapshot;
   const isGone = ((newest?.term ?? 0) - term || covered - needed) < 0;
   if (found.length === 0 && isGone && !hasEntry(log, log.neededSnapshot)) {
     add(
-      'NeededSnapshot',
+      snapshotsPath,
       `expected a snapshot up to entry ${needed} of term ${term}, found none`,
       true,
     );
@@ -108,12 +127,15 @@ function checkContinuity(path: string, log: StoredLog, snapshots: StoredSnapshot
   if (newest === undefined) return found;
   if (log.currentTerm !== null && log.currentTerm < newest.term) {
     const what = `term ${log.currentTerm} is below ${newest.term}, the term of ${newest.id}`;
-    add('CurrentTerm', what);
+    add(`${log.stablePath}, CurrentTerm`, what);
   }
   const afterSnapshot = log.runs.find(({ last }) => last > covered);
   if (afterSnapshot !== undefined && afterSnapshot.term < newest.term && !isReplaced) {
     const index = Math.max(afterSnapshot.first, covered + 1);
-    add(`index ${index}`, `its term ${afterSnapshot.term} is below ${newest.term} of ${newest.id}`);
+    add(
+      `${log.entriesPath}, index ${index}`,
+      `its term ${afterSnapshot.term} is below ${newest.term} of ${newest.id}`,
+    );
   }
   return found;
 }
@@ -189,25 +211,21 @@ async function readStores(
   directory: string,
   { stores: [store, secondStore] }: DataPaths,
   findings: Finding[],
-): Promise<{ path: string | null; log: StoredLog | null }> {
-  if (store === undefined) return { path: null, log: null };
-  const read = async (path: string) => ({
-    path,
-    log: await readLog(path, (one) => findings.push(one)),
-  });
+): Promise<StoredLog | null> {
+  if (store === undefined) return null;
+  const read = (path: string) => readLog(path, (one) => findings.push(one));
   const first = await read(store);
   if (secondStore === undefined) return first;
   const second = await read(secondStore);
-  if (first.log === null || second.log === null) return { path: store, log: null };
-  const isFirstTheLog = first.log.entries > 0 || (second.log.currentTerm ?? 0) > 0;
-  const [logs, stable] = isFirstTheLog ? [first.log, second.log] : [second.log, first.log];
+  if (first === null || second === null) return null;
+  const isFirstTheLog = first.entries > 0 || (second.currentTerm ?? 0) > 0;
+  const [logs, stable] = isFirstTheLog ? [first, second] : [second, first];
   if (stable.entries > 0 || (logs.currentTerm ?? 0) > 0) {
     throw multipleNodesError(directory, [store, secondStore]);
   }
-  const { currentTerm, voteTerm, neededSnapshot } = stable;
+  const { stablePath, currentTerm, voteTerm, neededSnapshot } = stable;
   const isInUse = logs.isInUse || stable.isInUse;
-  const log = { ...logs, currentTerm, voteTerm, neededSnapshot, isInUse };
-  return { path: isFirstTheLog ? store : secondStore, log };
+  return { ...logs, stablePath, currentTerm, voteTerm, neededSnapshot, isInUse };
 }
 
 /**
@@ -227,7 +245,7 @@ export async function verify(directory: string): Promise<VerifyResult> {
     throw unreadable[0];
   const findings: Finding[] = [];
   const before = await mtimeFingerprint(places);
-  const { path, log } = await readStores(directory, places, findings);
+  const log = await readStores(directory, places, findings);
   const snapshots = await readSnapshots(places.snapshots);
   if (log?.isInUse === true || (await mtimeFingerprint(places)) !== before) {
     throw new NotADataDirectory(`a node is writing to ${directory}: stop it first`);
@@ -235,7 +253,7 @@ export async function verify(directory: string): Promise<VerifyResult> {
   const first = log?.runs[0]?.first ?? 0;
   if (places.snapshots === null && findings.length === 0 && first > 1) {
     throw new NotADataDirectory(
-      `the log in ${path} starts at ${first}, so earlier entries are in a snapshot, but there is ` +
+      `the log in ${log?.entriesPath} starts at ${first}, so earlier entries are in a snapshot, but there is ` +
         `no directory "snapshots" in ${directory} or beside it: pass the directory that ` +
         'contains both',
     );
@@ -246,9 +264,9 @@ export async function verify(directory: string): Promise<VerifyResult> {
     findings.push({ where: bad.path, what: bad.error.message, remedy, isSnapshotFault });
   }
   const covered = snapshots.good[0]?.index ?? 0;
-  if (path !== null && log !== null) {
-    findings.push(...checkOrder(path, log, covered));
-    findings.push(...checkContinuity(path, log, snapshots));
+  if (log !== null) {
+    findings.push(...checkOrder(log, covered));
+    findings.push(...checkContinuity(places.snapshots ?? directory, log, snapshots));
   }
   const pending = await readPending(places);
   const isGood = findings.length === 0 && pending !== UNFINISHED_RESTORE;

@@ -1,3 +1,4 @@
+import { dirname, join } from 'node:path';
 import { decodeConfiguration, type Log, LogType } from '../../../index.ts';
 import {
   asError,
@@ -9,6 +10,7 @@ import {
 import {
   type Corruption,
   decodeUint64,
+  LOG_DIRECTORY,
   openerOf,
   type StoredBlock,
   StoreReader,
@@ -43,6 +45,10 @@ interface Run extends Range {
 
 /** The readable content of a store. */
 export interface StoredLog {
+  /** Where the entries are: the data file, or the segment directory of a WAL store. */
+  readonly entriesPath: string;
+  /** The data file that holds the term and the vote. */
+  readonly stablePath: string;
   /** The number of entries, including corrupt ones. */
   readonly entries: number;
   /** The bounds of the log, including corrupt entries; 0 if it is empty. */
@@ -79,36 +85,36 @@ class EntriesRead {
     this.#report = report;
   }
 
-  add({ first, last, read }: StoredBlock): void {
+  add({ first, last, read }: StoredBlock, path: string): void {
     this.entries += last - first + 1;
     this.firstIndex ||= first;
     this.lastIndex = last;
     try {
-      for (const log of read()) this.#addEntry(log);
+      for (const log of read()) this.#addEntry(log, path);
     } catch (error) {
-      this.#addUnreadable({ first, last }, error);
+      this.#addUnreadable({ first, last }, path, error);
     }
   }
 
-  #addEntry({ index, term, type, data }: Log): void {
+  #addEntry({ index, term, type, data }: Log, path: string): void {
     const run = this.runs.at(-1);
     if (run !== undefined && run.term === term && run.last === index - 1) run.last = index;
     else this.runs.push({ first: index, last: index, term });
     try {
       if (type === LogType.LogConfiguration) decodeConfiguration(data ?? new Uint8Array());
     } catch (error) {
-      this.#addUnreadable({ first: index, last: index }, error);
+      this.#addUnreadable({ first: index, last: index }, path, error);
     }
   }
 
-  #addUnreadable({ first, last }: Range, error: unknown): void {
+  #addUnreadable({ first, last }: Range, path: string, error: unknown): void {
     this.unreadable.push({ first, last });
     const where = first === last ? `index ${last}` : `indexes ${first} to ${last}`;
-    this.#report(where, error, last || undefined);
+    this.#report(`${path}, ${where}`, error, last || undefined);
   }
 }
 
-async function readStableValues(store: StoreReader, report: Report) {
+async function readStableValues(store: StoreReader, path: string, report: Report) {
   let currentTerm: number | null = 0;
   let voteTerm = 0;
   let neededSnapshot = NEEDED_SNAPSHOT.initial;
@@ -122,7 +128,7 @@ async function readStableValues(store: StoreReader, report: Report) {
       if (name === 'CurrentTerm') currentTerm = decodeUint64(bytes, what);
       if (name === 'LastVoteTerm') voteTerm = decodeUint64(bytes, what);
     } catch (error) {
-      report('', error);
+      report(path, error);
       if (name === 'CurrentTerm') currentTerm = null;
     }
   }
@@ -148,7 +154,7 @@ export async function readLog(
   };
   const report: Report = (where, error, index) => {
     throwUnlessCorruption(error);
-    onCorruption({ path: where === '' ? path : `${path}, ${where}`, error: asError(error), index });
+    onCorruption({ path: where, error: asError(error), index });
   };
   const store = await StoreReader.open(path, onCorruption);
   if (store === null) return null;
@@ -162,16 +168,29 @@ export async function readLog(
     let commitIndex = openerOf(format) === null ? 0 : await store.commitIndex();
     const read = new EntriesRead(report);
     for await (const block of store.blocks()) {
-      read.add(block);
+      read.add(block, block.path ?? path);
       commitIndex = block.commitIndex ?? commitIndex;
     }
     const { entries, firstIndex, lastIndex, runs, unreadable } = read;
-    const terms = await readStableValues(store, report);
+    const terms = await readStableValues(store, path, report);
     await store.checkIsNewest();
     // Never report a file as intact if the store would fail to open it.
-    if (isIntact && pageError !== null) report('', pageError);
+    if (isIntact && pageError !== null) report(path, pageError);
     const isInUse = await store.hasChanged();
-    return { entries, firstIndex, lastIndex, commitIndex, runs, unreadable, ...terms, isInUse };
+    const isWAL = openerOf(format) === 'newWALStore';
+    const entriesPath = isWAL ? join(dirname(path), LOG_DIRECTORY) : path;
+    return {
+      entriesPath,
+      stablePath: path,
+      entries,
+      firstIndex,
+      lastIndex,
+      commitIndex,
+      runs,
+      unreadable,
+      ...terms,
+      isInUse,
+    };
   } finally {
     await store.close();
   }
