@@ -223,7 +223,7 @@ describe('quorate recover', () => {
       expect.arrayContaining([{ id: 'b', address: peers.b, isVoter: true, isReachable: true }]),
     );
     expect(await run('a', flags, 'c')).toMatch(
-      /^0: .*b at \S+ running without data.*bootstrap: false.*restart any empty.*start this server.*need no reset/s,
+      /^0: .*b at \S+ running without data.*bootstrap: false.*second cluster.*#recovering-from-quorum-loss/s,
     );
     const a = await startOne('a', tls);
     await b.replica.sync(GENEROUS_MS);

@@ -103,7 +103,7 @@ describe('verify', () => {
     for (const first of [1, 51, 101]) await store(range(first, first + 49));
     await corrupt(dataFile(), new Uint8Array(100).fill(77), 50);
     const { isGood, lines } = await verify(directory);
-    expect([isGood, lines.length]).toEqual([false, 7]);
+    expect([isGood, lines.length]).toEqual([false, 8]);
     expect(lines[2]).toMatch(/^bad: .*data\.mdb, indexes 51 to 100: .*expected checksum/);
     expect(lines.slice(-2).join()).toMatch(/^do: .*#reset-a-server.*new ID/s);
   });

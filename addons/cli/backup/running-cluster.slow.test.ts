@@ -214,7 +214,7 @@ it('backs up replicas through a pipe and restores them only into a new cluster',
   pipeIn(file);
   expect((await quorate('inspect', '-')).out).toMatch(/backup of replicas.*\(main\) +\? +\d+ B/s);
   const refused = await quorate('restore', file, address, '-y');
-  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('stop every replica')]);
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('#restore-replicas')]);
 
   await cluster.stop(...INITIAL_VOTERS);
   for (const id of INITIAL_VOTERS) await rm(cluster.directories[id], { recursive: true });

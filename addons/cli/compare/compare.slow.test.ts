@@ -140,7 +140,7 @@ it('distinguishes reordering, a diverged leader, a three-way split and clock-dep
   const { code, out } = await compare();
   expect(out).toContain(`${leader} (the leader) differs from the majority (${follower}, ${other})`);
   expect(out).toMatch(new RegExp(`${follower}, ${other} +\\["x", 1]\n${leader} +\\["x", 2]`));
-  expect(out).toContain(`members add ${cluster.addresses[follower]} ${leader}`);
+  expect(out).toContain(`backup ${cluster.addresses[follower]} majority.snap`);
   expect(code).toBe(1);
 
   valuesOf(other).set('x', 3);

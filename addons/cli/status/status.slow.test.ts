@@ -55,7 +55,7 @@ it('reports from a data directory why the server stopped and which entry to skip
     const outcome = await quorate('status', cluster.directories[leader]);
     return outcome.code === 1 && outcome;
   });
-  expect(out).toMatch(/^This server stopped[\s\S]*key[\s\S]*`skipEntries: \['\d+@\d+:\w{8}'\]`/);
+  expect(out).toMatch(/^This server stopped[\s\S]*key[\s\S]*applied\s+entry\s+\d+@\d+:\w{8},/);
 });
 
 it("diagnoses the queried cluster even if another cluster has taken a member's address", async () => {

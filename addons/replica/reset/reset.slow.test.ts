@@ -145,7 +145,7 @@ describe('a replica with corrupt data', () => {
     await start('a');
     const [, acceptDataLoss = ''] =
       /--accept-data-loss (\w+)/.exec((await quorate('reset', dataOf('b'))).err) ?? [];
-    const out = expect.stringMatching(/restore FILE DIR" before you start/);
+    const out = expect.stringMatching(/do not start this one yet.*#all-data-is-gone/);
     expect(await quorate('reset', dataOf('b'), '--accept-data-loss', acceptDataLoss)).toMatchObject(
       {
         code: 0,
@@ -240,7 +240,7 @@ describe('quorate reset', () => {
     await nodes.stop(follower);
     const reset = async () => (await quorate('reset', nodes.directories[follower])).out || false;
     expect(await waitFor('the reset', reset)).toMatch(
-      /has been removed from the cluster.*if it is still a member, remove it.*members add/s,
+      /has been removed from the cluster.*a new ID.*#reset-a-server/s,
     );
     expect(
       nodes
