@@ -67,13 +67,21 @@ async function makeLeader({ id, address }: Server): Promise<void> {
   });
 }
 
+interface Replacement {
+  readonly leader: Server;
+  readonly old: Server;
+  readonly server: Server;
+  readonly kind: Kind;
+}
+
 /** Performs one numbered step of the runbook. */
-async function runStep(step: string, leader: Server, server: Server, kind: Kind): Promise<void> {
+async function runStep(step: string, { leader, old, server, kind }: Replacement): Promise<void> {
   const call = /^Call `(\w+)\(/.exec(step)?.[1];
   if (call !== undefined) {
-    await requestWithRetry(leader.id, call, { server: server.id, address: server.address });
-    if (step.includes('stop that server')) await stop(server.id);
-  } else if (step.startsWith('Start its replacement')) {
+    const { id, address } = step.includes("the old server's ID") ? old : server;
+    await requestWithRetry(leader.id, call, { server: id, address });
+    if (step.includes('stop that server')) await stop(id);
+  } else if (step.startsWith('Start the replacement with a new ID, a new address')) {
     await start(server, kind);
   } else {
     expect(step).toMatch(/^Wait until .*appliedIndex.*commitIndex/);
@@ -85,41 +93,47 @@ async function runStep(step: string, leader: Server, server: Server, kind: Kind)
   }
 }
 
+async function replace(replacement: Replacement, order: readonly string[] = steps): Promise<void> {
+  for (const step of order) await runStep(step, replacement);
+}
+
 it('migrates a cluster from Go to quorate and back by following docs/migration/mixed-clusters.md', async () => {
   const named = async (id: string): Promise<Server> => ({ id, address: await freeAddress() });
   const n1 = await named('n1');
   const n2 = await named('n2');
   const n3 = await named('n3');
+  const n4 = await named('n4');
+  const n5 = await named('n5');
+  const n6 = await named('n6');
+  const n7 = await named('n7');
   const write = (id: string, op: string, value: string) =>
     requestWithRetry(id, 'apply', { cmd: { op, key: 'greeting', value } });
   const read = async () =>
-    (await requestWithRetry('n1', 'get', { key: 'greeting', mode: 'linear' })).value;
+    (await requestWithRetry('n4', 'get', { key: 'greeting', mode: 'linear' })).value;
   expect(steps).toHaveLength(5);
 
   for (const server of [n1, n2, n3]) await start(server, 'go');
   await requestWithRetry('n1', 'bootstrap', { servers: [n1, n2, n3] });
   await makeLeader(n2);
   await write('n2', 'set', 'from Go');
-  for (const server of [n3, n1]) for (const step of steps) await runStep(step, n2, server, 'ts');
-  await makeLeader(n1);
-  for (const step of steps) await runStep(step, n1, n2, 'ts');
+  await replace({ leader: n2, old: n3, server: n6, kind: 'ts' });
+  await replace({ leader: n2, old: n1, server: n4, kind: 'ts' });
+  await makeLeader(n4);
+  await replace({ leader: n4, old: n2, server: n5, kind: 'ts' });
   expect(await read()).toBe('from Go');
 
-  // With a new server ID, the removal comes last.
+  // With a spare machine, the removal comes last.
   const [removal = '', ...addition] = steps;
-  const n4 = await named('n4');
-  for (const step of addition) await runStep(step, n1, n4, 'go');
-  await runStep(removal, n1, n3, 'go');
+  await replace({ leader: n4, old: n6, server: n7, kind: 'go' }, [...addition, removal]);
 
   // "Recover from snapshots alone": Go recovers from a copy of our snapshots.
-  await write('n1', 'append', ' and back');
-  await requestWithRetry('n1', 'snapshot');
-  for (const id of ['n1', 'n4', 'n2']) await stop(id);
-  await rm(dataOf('n1', 'go'), { recursive: true });
-  const snapshotsOf = (kind: Kind) => path.join(dataOf('n1', kind), 'snapshots');
+  await write('n4', 'append', ' and back');
+  await requestWithRetry('n4', 'snapshot');
+  for (const id of ['n4', 'n7', 'n5']) await stop(id);
+  const snapshotsOf = (kind: Kind) => path.join(dataOf('n4', kind), 'snapshots');
   await cp(snapshotsOf('ts'), snapshotsOf('go'), { recursive: true });
   const peersJSON = path.join(directory, 'peers.json');
-  await writeFile(peersJSON, JSON.stringify([n1]));
-  await start(n1, 'go', '--peers-json', peersJSON);
+  await writeFile(peersJSON, JSON.stringify([n4]));
+  await start(n4, 'go', '--peers-json', peersJSON);
   expect(await read()).toBe('from Go and back');
 });

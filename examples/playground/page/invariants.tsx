@@ -28,7 +28,7 @@ export function Invariants({ run }: { run: Run }): JSX.Element {
           {hasWiped
             ? 'A voter lost its disk, including its vote and the entries it had acknowledged. ' +
               'Raft cannot guarantee safety after that: remove such a server and add it back ' +
-              'as a new member.'
+              'under a new ID.'
             : 'Please report this bug. “Copy link” creates a URL that reproduces it.'}
         </p>
       )}
