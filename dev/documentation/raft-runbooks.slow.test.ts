@@ -6,6 +6,7 @@ import { afterEach, expect, it } from 'vitest';
 import { RaftState } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { seededRandom } from '../../internal/random.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
 import { killChildren } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { flipBit, recordTargets } from '../processes/faults/corruption.ts';
@@ -15,13 +16,20 @@ import { quorate, RunbookOperator, readFrom } from './runbook-operator.ts';
 
 afterEach(killChildren);
 
-/** Corrupts an early entry, because corruption in the last one would look like a torn write. */
-async function stopAndCorrupt(nodes: RunbookNodes, name: NodeName): Promise<void> {
+/** Stops a node, corrupts an acknowledged write in its log, and returns that entry's index. */
+async function stopAndCorrupt(nodes: RunbookNodes, name: NodeName): Promise<number> {
+  await nodes.write('to be corrupted');
+  await nodes.expectAcknowledgedWrites([name]);
+  const index = nodes.node(name).raft.lastIndex();
+  // Corruption in the last write would be indistinguishable from a torn write.
+  await nodes.write('after the corrupt entry');
+  await nodes.expectAcknowledgedWrites([name]);
   await nodes.stop(name);
   const targets = await recordTargets(join(nodes.directory, name));
-  const entry = targets.find((target) => target.name === 'log 2');
-  if (entry === undefined) throw new Error('expected entry 2 in the log');
+  const entry = targets.find((target) => target.name === `log ${index}`);
+  if (entry === undefined) throw new Error(`expected entry ${index} in the log`);
   await flipBit(entry, seededRandom(1));
+  return index;
 }
 
 function countLogLines(nodes: RunbookNodes, name: NodeName, text: string): number {
@@ -61,6 +69,7 @@ it('replaces a lost disk while a former member is running', async () => {
 
   const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'A disk is lost');
   await operator.removeOldID('c');
+  operator.skip('reset');
   await startReplacement(nodes);
   await operator.addNewID();
   await expectRepaired(nodes, operator);
@@ -71,11 +80,13 @@ it('replaces a lost disk after the node has restarted and appears as WRONG ID', 
   const oldID = nodes.node('c').id;
   await nodes.loseDisk('c');
   await nodes.write('during the outage');
-  await nodes.write('before the snapshot');
-  await nodes.node('a').raft.snapshot();
   await startReplacement(nodes);
-  // The leader sends its snapshot to the address, so the new directory does not stay empty.
-  await nodes.expectAcknowledgedWrites(['c']);
+  // Once the leader has compacted its log, it sends a snapshot to whichever server has the address.
+  await waitFor('c to receive a snapshot', async () => {
+    await nodes.node('a').raft.apply(utf8('during the outage'));
+    await nodes.node('a').raft.snapshot();
+    return nodes.node('c').fsm.logs().length > 0;
+  });
   const { out } = await quorate(['status', nodes.addresses.a]);
   expect(out).toMatch(new RegExp(`^${oldID} .* WRONG ID`, 'm'));
   expect(out).toContain(`${nodes.node('c').id} responds at ${nodes.addresses.c}`);
@@ -83,6 +94,7 @@ it('replaces a lost disk after the node has restarted and appears as WRONG ID', 
   const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'A disk is lost');
   await nodes.stop('c');
   await operator.removeOldID('c');
+  await operator.run('reset');
   await startReplacement(nodes);
   await operator.addNewID();
   await expectRepaired(nodes, operator);
@@ -90,18 +102,18 @@ it('replaces a lost disk after the node has restarted and appears as WRONG ID', 
 
 it('resets a corrupt node while a former member is running', async () => {
   const nodes = await RunbookNodes.withFormerMember();
-  await stopAndCorrupt(nodes, 'c');
+  const index = await stopAndCorrupt(nodes, 'c');
   await nodes.start('c');
   await waitFor('c to stop', async () => nodes.node('c').raft.state() === RaftState.Shutdown);
-  expect(nodes.node('c').logLines.join('')).toContain('log 2 is corrupt on disk');
+  expect(nodes.node('c').logLines.join('')).toContain(`log ${index} is corrupt on disk`);
   await nodes.stop('c');
   await nodes.write('during the outage');
   const verify = () =>
     new RunbookOperator(nodes, DISASTER_RECOVERY, 'Corrupt data').attempt('verify');
   const { code, out } = await verify();
   expect(code).toBe(1);
-  expect(out).toMatch(/^bad: .*index 2: log 2 is corrupt on disk/m);
-  expect(out).toMatch(/^do: .*disaster-recovery\.md#reset-a-server/ms);
+  expect(out).toMatch(new RegExp(`^bad: .*index ${index}: log ${index} is corrupt on disk`, 'm'));
+  expect(out).toMatch(/^do: .*#reset-a-server.*new\s+ID/ms);
 
   const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'Reset a server');
   await operator.run('reset');
@@ -141,7 +153,10 @@ it('recovers when one of two voters is corrupt, and adds a third', async () => {
   const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'Recovering from quorum loss');
   await nodes.stop('a');
   await operator.run('verify');
-  const oldClusterID = readFrom(await operator.run('recover', '--yes'), /\b[\da-f]{16}\b/);
+  const oldClusterID = readFrom(
+    await operator.run('recover', '--yes'),
+    /(?<=^old cluster ID: )\w+/m,
+  );
   await nodes.start('a');
   await nodes.write('on the survivor');
   const reset = ['reset', join(nodes.directory, 'b'), '--accept-data-loss', oldClusterID];
@@ -157,8 +172,12 @@ it('recovers when one of two voters is corrupt, and adds a third', async () => {
 it('ends a split brain while a former member is running', async () => {
   const nodes = await RunbookNodes.withFormerMember();
   await nodes.loseDisk('c');
-  await nodes.bootstrap('c');
+  // Use another port at first, because the heartbeats of `a` would keep `c` from campaigning.
+  await nodes.bootstrap('c', await freeAddress());
   await nodes.node('c').raft.apply(utf8('only in the unwanted cluster'));
+  await nodes.stop('c');
+  await nodes.start('c');
+  await waitFor('c to lead', async () => nodes.node('c').raft.state() === RaftState.Leader);
   await nodes.write('during the split brain');
 
   const operator = new RunbookOperator(nodes, TROUBLESHOOTING, 'Cluster ID mismatch');

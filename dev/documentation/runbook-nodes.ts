@@ -47,7 +47,8 @@ async function startNode(name: string, address: string, directory: string): Prom
   };
   const fsm = new MockFSM();
   const raft = await newRaft(config, fsm, store, store, snapshots, transport);
-  serveAdmin(raft);
+  // `serveAdmin` limits repeated log lines, and the tests count those of the former member.
+  if (name !== 'former') serveAdmin(raft);
   async function stop(): Promise<void> {
     await raft.shutdown({ transferLeadership: false });
     await store.close();
@@ -107,14 +108,14 @@ export class RunbookNodes {
     return node;
   }
 
-  async start(name: NodeName): Promise<void> {
-    const node = await startNode(name, this.addresses[name], join(this.directory, name));
+  async start(name: NodeName, address = this.addresses[name]): Promise<void> {
+    const node = await startNode(name, address, join(this.directory, name));
     this.#running.set(name, node);
   }
 
   /** Starts an empty node as a new single-voter cluster, and waits until it leads. */
-  async bootstrap(name: NodeName): Promise<void> {
-    await this.start(name);
+  async bootstrap(name: NodeName, bindAddress = this.addresses[name]): Promise<void> {
+    await this.start(name, bindAddress);
     const { id, raft } = this.node(name);
     await raft.bootstrapCluster({ servers: [{ id, address: this.addresses[name] }] });
     await waitFor(`${name} to lead`, async () => !(await raft.barrier().error()));

@@ -37,6 +37,11 @@ export class RunbookOperator {
     this.#substitutions.set(placeholder, value);
   }
 
+  /** Skips the next command, which must be `subcommand`, because its condition does not hold. */
+  skip(subcommand: string): void {
+    expect(this.remaining.shift()?.[0]).toBe(subcommand);
+  }
+
   /** Runs the next command, which must be `subcommand`, and returns its exit code and output. */
   attempt(subcommand: string, ...flags: string[]) {
     const words = this.remaining.shift() ?? [];
