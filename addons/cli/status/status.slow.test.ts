@@ -34,9 +34,14 @@ it('reports each health level and its exit code as servers stop one by one', asy
     out: expect.stringContaining('No failure is recorded'),
   });
   await cluster.stop(leader);
-  expect((await waitForOutput(address, new RegExp(`^DOWN[^]*stop ${follower}\n.* run`))).code).toBe(
-    3,
-  );
+  expect(
+    (
+      await waitForOutput(
+        address,
+        new RegExp(`^DOWN[^]*recover from ${follower},[^]*#recovering-from-quorum-loss`),
+      )
+    ).code,
+  ).toBe(3);
   await cluster.stop(follower);
   const gone = await quorate('status', address, '--json');
   expect([gone.code, JSON.parse(gone.out).health]).toEqual([2, 'UNKNOWN']);
