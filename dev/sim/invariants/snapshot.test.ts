@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { Configuration } from '../../../raft/configuration.ts';
+import type { LogEnd } from '../../../testing/sim/checker/reference-rules.ts';
 import { SimDirectory, SimFile } from '../../../testing/sim/disk/file-tree.ts';
 import {
   breaks,
@@ -31,6 +32,14 @@ function accumulateSnapshots(fixture: CheckerFixture, count: number, corrupt = 0
   }
 }
 
+/** `b` restores the state after the second of three entries, from a reader with `meta`. */
+function restoreWith(meta: LogEnd | undefined): (fixture: CheckerFixture) => void {
+  return (fixture) => {
+    fixture.elect(3);
+    fixture.checker.positioned(fixture.node('b'), state(2), meta);
+  };
+}
+
 /** Scenarios for the invariants in `testing/sim/invariants/snapshot`. */
 const scenarios: Scenarios = {
   'rejects a snapshot that includes a later write': breaks('snapshot-equals-replay', (fixture) => {
@@ -43,6 +52,21 @@ const scenarios: Scenarios = {
     (fixture) => {
       fixture.checker.restored(fixture.node('b'), state(2));
     },
+  ),
+
+  "accepts a reader with its snapshot's position": passes(restoreWith({ index: 2, term: 1 })),
+  'rejects a reader without a position': breaks('restore-meta-matches', restoreWith(undefined)),
+  'rejects a reader with an earlier index': breaks(
+    'restore-meta-matches',
+    restoreWith({ index: 1, term: 1 }),
+  ),
+  'rejects a reader with a later index': breaks(
+    'restore-meta-matches',
+    restoreWith({ index: 3, term: 1 }),
+  ),
+  'rejects a reader with another term': breaks(
+    'restore-meta-matches',
+    restoreWith({ index: 2, term: 2 }),
   ),
 
   'accepts restoring a user-supplied state': passes((fixture) => {

@@ -137,13 +137,13 @@ class Simulation {
     write?.('--', `seed ${options.seed} ${JSON.stringify(profile)}`);
     write?.('--', `at most every ${everyMs} ms: ${drawn.join(', ')}`);
     options.script?.(this.#cluster, randomFor('script'));
-    if (options.hasOperator)
-      new Operator(
-        this.#cluster,
-        randomFor('operator'),
-        this.#recoveries,
-        this.#replacements,
-      ).start();
+    if (options.hasOperator) this.#startOperator();
+  }
+
+  #startOperator(): void {
+    const random = this.#cluster.world.randomFor('operator');
+    const { calls } = this.#workload;
+    new Operator(this.#cluster, random, this.#recoveries, this.#replacements, calls).start();
   }
 
   async run(): Promise<SimulationResult> {

@@ -12,6 +12,7 @@ const NOT_FOR_REPLICAS: Readonly<Record<string, readonly string[]>> = {
     'state-ordering',
     'fsm-calls-serialized',
     'snapshot-equals-replay',
+    'restore-meta-matches',
   ],
   // A replica makes these calls internally. The workload checks the replica's results instead.
   'they check the results that `Raft` returns to simulated clients': [

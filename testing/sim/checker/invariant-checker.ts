@@ -2,6 +2,7 @@ import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import type { ApplyOutcome } from '../../../raft/future.ts';
 import type { Log } from '../../../raft/ports/log.ts';
 import { isHeartbeat, type RPCReply, type RPCRequest } from '../../../raft/ports/messages.ts';
+import type { RestoreReader } from '../../../raft/ports/snapshot.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { DiskWatcher, DiskWrite } from '../disk/disk-image.ts';
 import type { NetworkWatcher } from '../network/network.ts';
@@ -57,6 +58,8 @@ export interface Watcher {
   applied?(node: NodeView, log: Log, state: FSMState): void;
   /** An FSM restored a snapshot, resulting in `state`. */
   restored?(node: NodeView, state: FSMState): void;
+  /** A node told its FSM that the snapshot with `state` ends at `meta`. */
+  positioned?(node: NodeView, state: FSMState, meta: RestoreReader['meta']): void;
   /** An FSM was called while another of its calls, `running`, had not returned. */
   overlapped?(node: NodeView, call: string, running: string): void;
   /** A user submitted a snapshot to restore. */
@@ -269,6 +272,11 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
     this.#restored.set(node, state.index);
     this.facts.stateIndexes.set(node.id, state.index);
     for (const handler of this.#handlersFor('restored')) handler(node, state);
+  }
+
+  /** A node told its FSM the index and term of the snapshot that it restored. */
+  positioned(node: NodeView, state: FSMState, meta: RestoreReader['meta']): void {
+    for (const handler of this.#handlersFor('positioned')) handler(node, state, meta);
   }
 
   /** A node made overlapping calls to its FSM. */

@@ -48,6 +48,7 @@ import { removedLeadersStepDown } from './membership/removed-leaders-step-down.t
 import { failedRestoresHaveNoEffect } from './snapshot/failed-restores-have-no-effect.ts';
 import { logAgreesWithSnapshot } from './snapshot/log-agrees-with-snapshot.ts';
 import { oldSnapshotsAreRemoved } from './snapshot/old-snapshots-are-removed.ts';
+import { restoreMetaMatches } from './snapshot/restore-meta-matches.ts';
 import { restoresAreConfirmed } from './snapshot/restores-are-confirmed.ts';
 import { sentSnapshotsWithinLog } from './snapshot/sent-snapshots-within-log.ts';
 import { snapshotConfigurationMatches } from './snapshot/snapshot-configuration-matches.ts';
@@ -124,6 +125,7 @@ export const invariants: readonly Invariant[] = [
   removedLeadersStepDown,
   requestsHaveLimits,
   snapshotTermMatches,
+  restoreMetaMatches,
   timeoutsEnforced,
   oneElectionPerTransfer,
   logTermsMonotonic,

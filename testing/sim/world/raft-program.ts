@@ -130,6 +130,7 @@ function newSimFSM(node: SimNode, process: SimProcess): SimFSM {
   const watcher = {
     applied: checker.applied.bind(checker, node),
     restored: checker.restored.bind(checker, node),
+    positioned: checker.positioned.bind(checker, node),
     overlapped: checker.overlapped.bind(checker, node),
   };
   const Fsm = batchingFSM ? BatchingSimFSM : SimFSM;

@@ -2,7 +2,7 @@ import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { BatchingFSM, CheckingFSM, FSMSnapshot } from '../../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../../raft/ports/log.ts';
-import type { SnapshotSink } from '../../../raft/ports/snapshot.ts';
+import type { RestoreReader, SnapshotSink } from '../../../raft/ports/snapshot.ts';
 import { type CowMapSnapshot, newCowMap } from '../../../snapshot/cow-map.ts';
 import type { KeyValueInput, KeyValueOutput } from '../../check/index.ts';
 import { hashBytes, hashText } from './trace.ts';
@@ -25,6 +25,8 @@ export interface FSMWatcher {
   applied(log: Log, state: FSMState): void;
   /** A snapshot was restored; `state` is the state after it. */
   restored(state: FSMState): void;
+  /** The reader of a snapshot that contained `state` gave `meta` as its position. */
+  positioned?(state: FSMState, meta: RestoreReader['meta']): void;
   /** A call begins while another one, `running`, has not returned. */
   overlapped?(call: string, running: string): void;
 }
@@ -173,7 +175,7 @@ export class SimFSM implements CheckingFSM {
     if (this.rejectsForeignSnapshots) throw new Error('cannot restore a foreign snapshot');
   }
 
-  restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+  restore(reader: RestoreReader): Promise<void> {
     return this.#call('restore()', () => this.#restore(reader));
   }
 
@@ -197,7 +199,7 @@ export class SimFSM implements CheckingFSM {
     return this.#pause().then(() => this.#applyNow(log));
   }
 
-  async #restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+  async #restore(reader: RestoreReader): Promise<void> {
     let text = '';
     this.isRestoring = true;
     try {
@@ -220,6 +222,8 @@ export class SimFSM implements CheckingFSM {
     this.#count = count;
     this.#historyHash = historyHash;
     this.#watcher.restored(this.state);
+    // The mirror of a database is loaded from that database, not by the node.
+    if (!this.isDurable) this.#watcher.positioned?.(this.state, reader.meta);
   }
 
   #applyNow(log: Log): SimResponse {

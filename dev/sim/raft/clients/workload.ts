@@ -62,6 +62,11 @@ export class Workload {
     this.#moments = new RaftTriggers(cluster.world.checker);
   }
 
+  /** The tracked calls, all of which must settle. */
+  get calls(): Calls {
+    return this.#calls;
+  }
+
   /** The number of commands proposed. */
   get proposed(): number {
     return this.#proposed;

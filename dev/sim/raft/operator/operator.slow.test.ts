@@ -4,7 +4,9 @@ import { operatorRun } from './operator-runs.ts';
 
 /** Trace lines that show a procedure, or a fault that is aimed at one. */
 const EXPECTED = [
-  /operator requests add-voter/,
+  /operator requests add-voter n/,
+  /operator requests add-voter twice/,
+  /operator starts a duplicate/,
   /operator requests unchecked add-voter n\S+,n\d/,
   /operator evicts/,
   /operator loses the disk of voter/,

@@ -6,8 +6,9 @@ import { isMember, isVoter } from '../../../../testing/sim/checker/reference-rul
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
-import { UNLIMITED } from '../clients/calls.ts';
+import { type Calls, UNLIMITED } from '../clients/calls.ts';
 import { newUserState } from '../clients/user-restore.ts';
+import { Joins } from './joins.ts';
 import { findSurvivor, type Recoveries } from './recoveries.ts';
 import { canLose, type Replacements } from './replacements.ts';
 
@@ -32,6 +33,7 @@ export class Operator {
   readonly #random: Random;
   readonly #recoveries: Recoveries;
   readonly #replacements: Replacements;
+  readonly #joins: Joins;
   #backupNumber = FIRST_BACKUP_NUMBER;
 
   constructor(
@@ -39,11 +41,13 @@ export class Operator {
     random: Random,
     recoveries: Recoveries,
     replacements: Replacements,
+    calls: Calls,
   ) {
     this.#cluster = cluster;
     this.#random = random;
     this.#recoveries = recoveries;
     this.#replacements = replacements;
+    this.#joins = new Joins(calls, random);
   }
 
   /** Starts working. The operator stops with the faults, even in the middle of a procedure. */
@@ -59,6 +63,7 @@ export class Operator {
     const optional = [
       this.#shrink,
       this.#evict,
+      this.#addDuplicate,
       this.#restart,
       this.#transfer,
       this.#restore,
@@ -125,6 +130,19 @@ export class Operator {
     yield* this.#add(emptied);
   }
 
+  /** Starts an empty server with a copy of a voter's settings, and lets it ask to join. */
+  *#addDuplicate(): Steps {
+    const voter = oneOf(this.#random, this.#serversThat(isVoter));
+    if (voter === undefined) return;
+    this.#note(`starts a duplicate of ${voter.id}`);
+    const duplicate = this.#joins.startDuplicate(voter);
+    yield randomInteger(this.#random, 1, 200);
+    yield* this.#onLeader(async (raft, leader) => {
+      await this.#joins.addDuplicate(raft, leader, duplicate);
+      return true;
+    });
+  }
+
   /** Restarts the members in turn, without waiting for them to catch up. */
   *#restart(): Steps {
     for (const node of this.#serversThat(isMember)) {
@@ -170,11 +188,21 @@ export class Operator {
   /** Adds servers concurrently, and retries if any of them is not added. */
   *#add(nodes: readonly SimNode[]): Steps {
     if (nodes.length === 0) return;
+    if (this.#random.next() < 0.3) return yield* this.#addTwice(nodes);
     const kind = this.#random.next() < 0.8 ? 'add-voter' : 'add-nonvoter';
     const unchecked = this.#random.next() < 0.5;
     const { uncheckedVoters } = this.#cluster.world.checker.facts;
     if (unchecked && kind === 'add-voter') for (const { id } of nodes) uncheckedVoters.add(id);
     yield* this.#change(kind, nodes, unchecked);
+  }
+
+  /** Adds voters that each repeat their request to join. */
+  *#addTwice(nodes: readonly SimNode[]): Steps {
+    this.#note(`requests add-voter twice for ${nodes.map(({ id }) => id)}`);
+    yield* this.#onLeader(async (raft, leader) => {
+      await Promise.all(nodes.map((node) => this.#joins.addTwice(raft, leader, node)));
+      return true;
+    });
   }
 
   /** Returns true once the removal is committed. */
