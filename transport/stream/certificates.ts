@@ -151,6 +151,18 @@ function findSigner(
     .find(({ publicKey }) => certificate.verify(publicKey));
 }
 
+/** Returns the presented signer that OpenSSL uses: the first that has not expired, if any. */
+function findPresentedSigner(
+  certificate: X509Certificate,
+  presented: readonly X509Certificate[],
+): X509Certificate | undefined {
+  const signers = presented.filter(({ publicKey }) => certificate.verify(publicKey));
+  // OpenSSL reads the system's time, even if the node has another clock.
+  return (
+    signers.find((signer) => expiryMs(signer) > Date.now()) ?? findSigner(certificate, signers)
+  );
+}
+
 /**
  * Parses a PEM certificate chain and its CAs. Throws if a certificate is malformed.
  *
@@ -168,7 +180,7 @@ export function parseChain(cert: string, caPEM: string): Chain {
     path.set(next.fingerprint256, next);
     const ca = findSigner(next, cas);
     if (ca !== undefined) isTrusted = true;
-    next = isTrusted ? ca : findSigner(next, presented);
+    next = isTrusted ? ca : findPresentedSigner(next, presented);
   }
   const all = [...path.values()].sort((a, b) => expiryMs(a) - expiryMs(b));
   const [firstToExpire = own] = all;

@@ -48,6 +48,13 @@ describe('TLS credentials', () => {
     );
   });
 
+  it('reports the expiry of the first presented signer, even if another lasts longer', async () => {
+    const cert = `${member.cert}\n${(await untrustedCA.crossSign(trustedCA, 1)).pem}`;
+    const plain = await newLayer({ cert, ca: untrustedCA.pem });
+    const layer = await newLayer({ cert: `${cert}\n${trustedCA.pem}`, ca: untrustedCA.pem });
+    expect(layer.certificateExpiry).toEqual(plain.certificateExpiry);
+  });
+
   it('uses rotated credentials for new connections', async () => {
     const a = await newLayer();
     const b = await newLayer();
