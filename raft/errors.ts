@@ -119,6 +119,11 @@ export function isCorruptionError(error: unknown): error is RaftError {
 /** Advice to operators after {@link isCorruptionError}, appended to the error message. */
 export const CORRUPTION_ADVICE = `stop this node and run "${QUORATE} verify" on its data directory`;
 
+/** Ends every message that can lead to starting a server without its data. */
+export const NEW_ID_HINT =
+  'A Raft node that lost its data needs a new ID; see ' +
+  'docs/operations/disaster-recovery.md#give-a-raft-node-a-new-id';
+
 /** Converts any thrown value to an Error. */
 export function asError(thrown: unknown): Error {
   if (isError(thrown)) return thrown;

@@ -35,7 +35,9 @@ const ROOT_KEYS = ['format', 'logs', 'stable'];
 
 const PAGE_ADVICE =
   `if a majority of the voters is healthy, run "${QUORATE} reset" on this server's data ` +
-  'directory. Otherwise, copy the directory, and then start once with skipPageChecks ' +
+  'directory, and give a Raft node a new ID ' +
+  '(see docs/operations/disaster-recovery.md#reset-a-server). ' +
+  'Otherwise, copy the directory, and then start once with skipPageChecks ' +
   '(see docs/operations/disaster-recovery.md#start-without-page-checks)';
 
 /** Compares two keys of the free tree, which are transaction IDs. Returns NaN for any other key. */

@@ -10,7 +10,7 @@ import {
   ServerSuffrage,
   serverOf,
 } from '../../configuration.ts';
-import { codeOf, ErrEnqueueTimeout, hasCode } from '../../errors.ts';
+import { codeOf, ErrEnqueueTimeout, hasCode, NEW_ID_HINT } from '../../errors.ts';
 import type { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { Now, PeerInput, RPCOutcome } from '../input.ts';
@@ -21,7 +21,7 @@ import { type CatchUp, type Leadership, Progress, type RequestID } from '../stat
 import { type FormerMember, isFormerMember } from '../validate/former-members.ts';
 import { isFromThisCluster, verifyOutcome } from '../validate/sender-identity.ts';
 
-const RESET_HINT = `Run "${QUORATE} reset DIR" on that server, and add it under a new ID`;
+const RESET_HINT = `Run "${QUORATE} reset DIR" on that server. ${NEW_ID_HINT}`;
 
 /** The number of passes in which a new server must catch up. The thesis calls them rounds. */
 const MAX_PASSES = 10;
@@ -243,8 +243,7 @@ function hasUnverifiedData(node: NodeState, peer: Progress, reply: Reply): boole
 /** Checks that a voter with a new address still has the entries it acknowledged. */
 function dataLossReason(acknowledged: number, reply: Reply): string | null {
   if (reply.kind !== 'AppendEntriesResponse') return null;
-  const advice =
-    'Start that server under a new ID. If it replaces the voter, remove the old ID first';
+  const advice = `To replace the voter, remove its ID first. ${NEW_ID_HINT}`;
   if (reply.lastLog < acknowledged) {
     return (
       `the voter acknowledged entry ${acknowledged}, but its log ends at ${reply.lastLog}: ` +
@@ -266,8 +265,8 @@ function unknownDataReason({ peer }: NewServerReply, lastLog: number): string | 
   if (lastLog === 0 || (held !== undefined && lastLog >= held)) return null;
   return (
     `expected an empty server, found entries up to ${lastLog} and no cluster ID to verify ` +
-    `their origin. ${RESET_HINT}; if you are sure that its data belongs to ` +
-    'this cluster, add it with { unchecked: true }'
+    `their origin. ${RESET_HINT}. If you are sure that its data belongs to ` +
+    'this cluster, add it with { unchecked: true } instead'
   );
 }
 

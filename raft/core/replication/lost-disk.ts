@@ -23,7 +23,7 @@ export function detectFollowerDataLoss(
     { peer: server.id, address: server.address, acknowledged: matchIndex, 'last-index': lastLog },
     'a follower has lost acknowledged entries (disk wiped or rolled back): ' +
       'stop that server, remove its ID from the cluster, and reset it. A Raft node must return ' +
-      'under a new ID; see docs/operations/disaster-recovery.md#a-disk-is-lost',
+      'under a new ID; see docs/operations/disaster-recovery.md#reset-a-server',
   );
   peer.leadership.commitment.resetMatchIndex(server.id);
   peer.matchIndex = 0;

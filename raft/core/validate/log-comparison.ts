@@ -1,6 +1,7 @@
 import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { inConfiguration } from '../../configuration.ts';
+import { NEW_ID_HINT } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { AppendEntriesRequest } from '../../ports/messages.ts';
 import type { NodeState } from '../node-state.ts';
@@ -70,7 +71,7 @@ export function compareEntries(
       `entry ${own.index} of term ${own.term} differs between server "${id}" at ${address} and ` +
         `server "${self.id}" at ${self.address}: they belong to separately bootstrapped clusters. ` +
         'Check the peer addresses; to move a server to another cluster, stop and reset it first. ' +
-        'A Raft node then needs a new ID',
+        NEW_ID_HINT,
     );
     node.rejectedPeers.record({ id, address }, 'cluster-mismatch', nowMs);
     const text = 'rejecting messages from another cluster';

@@ -7,6 +7,7 @@ import {
   type ServerID,
   serverOf,
 } from '../../configuration.ts';
+import { NEW_ID_HINT } from '../../errors.ts';
 import type { RPCHeader, RPCRequest, WithRPCHeader } from '../../ports/messages.ts';
 import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
 import type { PeerName } from '../../ports/transport.ts';
@@ -67,7 +68,7 @@ function clusterMismatchError(
     `server "${sender.id}" at ${sender.address} belongs to cluster ${theirs}, but server ` +
       `"${node.self.id}" at ${node.self.address} belongs to cluster ${node.clusterID}. ` +
       'Check the peer addresses; to move a server to another cluster, stop and reset it first. ' +
-      'A Raft node then needs a new ID',
+      NEW_ID_HINT,
   );
   node.limitedLogger.error(
     'other cluster',
@@ -160,7 +161,7 @@ function replySenderError(
       : 'ignoring reply from a server whose ID is not in the configuration: ' +
           'if it lost its data, remove the expected ID and add the new one. Restart it under the ' +
           'expected ID only with the original data directory of that ID. If it is an unrelated ' +
-          'server, correct the address',
+          `server, correct the address. ${NEW_ID_HINT}`,
   );
   return new RaftError(
     'ERR_PEER_ID_MISMATCH',

@@ -5,6 +5,7 @@ import type { TermIndex } from '../../core/term-index.ts';
 import { type Positions, readCheckpoint } from '../../durable/checkpoint-format.ts';
 import type { Database } from '../../durable/database.ts';
 import { indexOf, positionAfter } from '../../durable/position.ts';
+import { NEW_ID_HINT } from '../../errors.ts';
 import type { Position } from '../../ports/durable-fsm.ts';
 import type { LogStore } from '../../ports/log.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
@@ -13,9 +14,7 @@ import type { DurableState } from '../snapshot/durable-state.ts';
 import type { ReadableSnapshots } from '../snapshot/restore-fsm.ts';
 
 /** The remedy for a database that does not match the node's stores. */
-const REJOIN_ADVICE =
-  `run "${QUORATE} reset DIR" and rejoin this server with a new database. ` +
-  'A Raft node must rejoin under a new ID';
+const REJOIN_ADVICE = `run "${QUORATE} reset DIR" and rejoin this server with a new database. ${NEW_ID_HINT}`;
 
 interface StartupStores {
   readonly stable: StableStore;
