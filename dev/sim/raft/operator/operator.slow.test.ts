@@ -18,6 +18,16 @@ const EXPECTED = [
   /after replay of/,
 ];
 
+/** Has room for a former member, and spends its time on procedures instead of writes. */
+const CHEAP_CLUSTER = {
+  nodes: 3,
+  spares: 1,
+  workEveryMs: 500,
+  segmentBytes: 0,
+  realTransport: false,
+  restoreMs: 0,
+};
+
 it('reaches every kind of history without a violation', async () => {
   let missing = EXPECTED;
   for (let seed = 1; seed <= 30 && missing.length > 0; seed += 1) {
@@ -29,9 +39,10 @@ it('reaches every kind of history without a violation', async () => {
 });
 
 it('reports lost writes if emptied servers keep their IDs, and none with new IDs', async () => {
-  for (let seed = 1; seed <= 100; seed += 1) {
+  for (let seed = 1; seed <= 200; seed += 1) {
     const run = operatorRun(seed);
-    const options = { ...run, faults: [], profile: { ...run.profile, nodes: 3, spares: 1 } };
+    const profile = { ...run.profile, ...CHEAP_CLUSTER };
+    const options = { ...run, faults: [], durationMs: 10_000, profile };
     const { violation } = await runSimulation({ ...options, reusesIDs: true, traceLines: 0 });
     // This invariant fails when a server is elected without a committed entry.
     if (violation?.invariant !== 'leader-completeness') continue;
