@@ -181,7 +181,7 @@ describe('quorate recover', () => {
     await recovered.stop();
     const reset = (id: Name) =>
       quorateWithInput([], 'reset', join(directory, id), '--accept-data-loss', oldID);
-    expect((await reset('a')).err).toMatch(/^refused: .*needs no reset: start it/s);
+    expect((await reset('a')).err).toMatch(/^refused: .*only\s+if\s+its\s+data\s+has\s+that\s+ID/s);
     expect((await reset('b')).code).toBe(0);
     expect((await reset('b')).out).toMatch(
       /nothing was reset.*check the path.*new ID.*--map.*will not bootstrap/s,

@@ -187,7 +187,9 @@ export async function allowReset(
   if (acceptDataLoss !== '') {
     throw new ResetRejectedError(
       `expected data from cluster ${acceptDataLoss}, got data from ${name}`,
-      'check the directory. A server that has joined the new cluster needs no reset: start it',
+      `check the directory, and the cluster ID that "${QUORATE} status ADDRESS --json" shows for ` +
+        'the cluster you keep. Start this server only if its data has that ID. Otherwise it could ' +
+        `form a second cluster, so reset it with --accept-data-loss ${name}`,
     );
   }
   if (isCopy) {

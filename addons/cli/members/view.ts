@@ -59,7 +59,10 @@ export function assertLeaderHasAdminAPI(
 
 function noLeaderError(survey: StatusResponses, address: string, contact: NodeStatus): Failure {
   const named = survey.servers.find(({ id }) => id !== '' && id === contact.leader);
-  const advice = `${QUORATE} status ${address}`;
+  const advice =
+    contact.members.length === 0
+      ? `${contact.id} is empty and knows no other servers, so use the address of a member`
+      : `${QUORATE} status ${address}`;
   if (named === undefined || !('error' in named.response)) {
     return refusal('no leader was found, and only a leader can do this', advice, Exit.NoWrites);
   }

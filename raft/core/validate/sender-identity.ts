@@ -159,9 +159,10 @@ function replySenderError(
     isMember
       ? 'ignoring reply from a different member than expected: correct the address'
       : 'ignoring reply from a server whose ID is not in the configuration: ' +
-          'if it lost its data, remove the expected ID and add the new one. Restart it under the ' +
-          'expected ID only with the original data directory of that ID. If it is an unrelated ' +
-          `server, correct the address. ${NEW_ID_HINT}`,
+          'if it lost its data, it needs a new ID, so stop it and follow ' +
+          'docs/operations/disaster-recovery.md#a-disk-is-lost. Restart it under the expected ID ' +
+          'only with the original data directory of that ID. If it is an unrelated server, ' +
+          'correct the address',
   );
   return new RaftError(
     'ERR_PEER_ID_MISMATCH',

@@ -228,7 +228,8 @@ async function checkServerID(
     throw new RaftError(
       'ERR_SERVER_ID_MISMATCH',
       `the data directory of server "${id}" belongs to member "${serverID}": ` +
-        'check for swapped or copied directories, and start each server with its own',
+        'check for a changed localID, and for swapped or copied directories. Start each server ' +
+        'with its own directory, and with the ID that loadOrCreateServerID() returns for it',
     );
   }
   await writeRecord(stable, IDENTITY, { ...identity, serverID: id });
