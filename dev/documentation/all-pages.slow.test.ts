@@ -83,7 +83,14 @@ describe('example code', () => {
 
   const inNode = programs.filter((one) => one.document !== IN_BROWSER && !isReference(one));
   it.each(named(inNode))('prints the documented output for %s', async (_name, example) => {
-    expect(await runExample(example)).toBe(example.output ?? '');
+    const running = runExample(example);
+    // The test of the program's own page runs it with arguments.
+    if (example.text.includes("console.error('usage:")) {
+      await expect(running).rejects.toMatchObject({
+        code: 2,
+        stderr: example.output ?? expect.stringContaining('usage:'),
+      });
+    } else expect(await running).toBe(example.output ?? '');
   });
 
   it.each(named(docCommentExamples))(
