@@ -189,6 +189,26 @@ export class RaftError extends Error {
   }
 }
 
+/**
+ * An error that a node reports. It is usually a {@link RaftError}, but an error from your own store
+ * or transport may be passed on unchanged.
+ *
+ * @example
+ * ```ts
+ * import { FakeRaft, MockFSM } from 'quorate/testing';
+ *
+ * const follower = new FakeRaft(new MockFSM(), { isLeader: false });
+ * console.log((await follower.barrier().error())?.code);
+ * ```
+ * ```text
+ * ERR_NOT_LEADER
+ * ```
+ */
+export interface CodedError extends Error {
+  /** A {@link RaftErrorCode}, or the code of another error if it has one. */
+  readonly code?: string | undefined;
+}
+
 /** `ERR_STORE_LOCKED` for a directory locked by another process, which may be about to exit. */
 export class LockedByOtherProcessError extends RaftError {
   constructor(message: string) {

@@ -81,7 +81,7 @@ export interface Config {
   batchApplyCh: boolean;
   /**
    * Whether a leader shuts down when it is removed from the cluster. A demoted leader always
-   * continues as a follower. Default: true.
+   * continues as a follower. As in Go, a removed follower always keeps running. Default: true.
    */
   shutdownOnRemove: boolean;
   /**
@@ -209,7 +209,7 @@ export interface Config {
    * Fails startup with `ERR_FAKE_TIMERS`, instead of logging a warning, if a test has replaced the
    * global timers (`vi.useFakeTimers()`). On fake timers a node hangs or runs ahead of its I/O; use
    * `newVirtualClock` or `FakeRaft` from `quorate/testing` instead. Has no effect if `clock` is
-   * set. Default: false. No Go equivalent.
+   * set. Default: false, but true in `makeCluster`. No Go equivalent.
    */
   strictTestGuard?: boolean;
   /**

@@ -1,3 +1,4 @@
+import type { CodedError } from '../internal/raft-error.ts';
 import { onNextTurn, rejectNextTurn, type TurnSource } from '../internal/time/next-turn.ts';
 import { yieldIfDue } from '../internal/time/turn-budget.ts';
 import type { Configuration } from './configuration.ts';
@@ -14,7 +15,7 @@ import type { OpenSnapshot } from './ports/snapshot.ts';
  */
 export interface Future<T = unknown> extends Promise<T> {
   /** Resolves with `null` on success or the error on failure. Never rejects. Go: `Future.Error`. */
-  error(): Promise<Error | null>;
+  error(): Promise<CodedError | null>;
 }
 
 /** The pending result of an operation that has a log index. Go: `IndexFuture`. */
@@ -138,15 +139,6 @@ export class SettableFuture<T> implements IndexFuture<T> {
     else if (this.#firstCallback === undefined) this.#firstCallback = run;
     else if (this.#moreCallbacks === undefined) this.#moreCallbacks = [run];
     else this.#moreCallbacks.push(run);
-  }
-
-  /** Gives `other` the index of this future now, and its result when it settles. */
-  forwardTo(other: SettableFuture<T>): void {
-    other.setIndex(this.#index);
-    this.whenSettled(() => {
-      if (this.#error === null) other.succeed(this.#value as T);
-      else other.fail(this.#error);
-    });
   }
 
   #runCallbacks(): void {

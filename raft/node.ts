@@ -1,4 +1,5 @@
 import type { Channel } from '../internal/channel.ts';
+import type { CodedError } from '../internal/raft-error.ts';
 import type { ReloadableConfig } from './config.ts';
 import type { ConfigurationInput, ServerAddress, ServerID } from './configuration.ts';
 import type {
@@ -60,7 +61,7 @@ export interface ShutdownOptions {
 
 /** The leader, as far as this node knows; both fields are empty if there is none. */
 export interface LeaderInfo {
-  /** The leader's address. */
+  /** The leader's Raft address, which clients of your service cannot use. */
   readonly address: ServerAddress;
   /** The leader's server ID. */
   readonly id: ServerID;
@@ -130,6 +131,12 @@ export interface RaftNode {
    * Waits until the local FSM has applied the entry at `index`. For a linearizable read on a
    * follower, pass an index returned by the leader's `readIndex()`. After a restart, this also
    * waits until a leader has confirmed the restored state. No Go equivalent.
+   *
+   * For follower reads, set `Config.eagerCommit` on every server. Otherwise, a read that follows a
+   * write can wait up to twice `commitTimeout` for the follower to learn of the commit.
+   *
+   * Pass a timeout, because a follower that is partitioned or removed receives no more entries.
+   * After a shutdown, the call still succeeds for an entry that was already applied.
    *
    * @param timeout limit for the whole call, in milliseconds; 0 for none
    * @returns resolves when the entry is applied. Errors:
@@ -243,9 +250,13 @@ export interface RaftNode {
   ): IndexFuture<void>;
 
   /**
-   * Removes a server from the cluster; does nothing if it is not a member. A removed leader steps
-   * down, and shuts down unless `shutdownOnRemove` is false. Requires protocol version 2 or later.
-   * See {@link RaftNode.addVoter} for parameters and errors. Go: `Raft.RemoveServer`.
+   * Removes a server from the cluster; does nothing if it is not a member. Leader only. Requires
+   * protocol version 2 or later. See {@link RaftNode.addVoter} for parameters and errors. Go:
+   * `Raft.RemoveServer`.
+   *
+   * A removed leader steps down, and shuts down unless `shutdownOnRemove` is false. **A removed
+   * follower keeps running**, as in Go, so stop it yourself. It receives no more entries, and never
+   * learns of its removal if it was unreachable at the time.
    *
    * Unlike in Go, the leader first checks that the remaining voters can commit the change. Within
    * an election timeout, a quorum of them must respond to a heartbeat and have accepted an entry of
@@ -342,6 +353,13 @@ export interface RaftNode {
    * result. Unlike in Go, a leader first transfers leadership, so the cluster does not have to wait
    * for an election. Go: `Raft.Shutdown`.
    *
+   * The server remains a member, and a stopped voter still counts toward quorum. To leave the
+   * cluster, call {@link RaftNode.removeServer} on the leader first.
+   *
+   * Pending requests fail: with {@link ErrRaftShutdown}, or on a leader also with the errors of a
+   * transfer or a step-down. Later requests fail with {@link ErrRaftShutdown}. Methods that only
+   * report the node's state, such as `getConfiguration()`, keep working.
+   *
    * @param options `{ transferLeadership: false }` stops a leader immediately. Otherwise the
    *   transfer takes at most one election timeout
    * @returns resolves when all background work has finished. Errors:
@@ -363,6 +381,10 @@ export interface RaftNode {
   /**
    * Returns the leader as far as this node knows; both fields are empty if none is known. The ID is
    * also empty if the leader uses an old protocol version. Go: `Raft.LeaderWithID`.
+   *
+   * The address is the leader's Raft address, so do not redirect clients to it. Use the ID to look up
+   * the address of your own API. Both fields are empty after a shutdown, and on a removed follower
+   * once its heartbeat timeout has expired.
    */
   leaderWithID(): LeaderInfo;
 
@@ -434,16 +456,20 @@ export interface RaftNode {
   deregisterObserver(observer: ObservationSink): void;
 
   /** The error that stopped the node; `null` if there is none. Go panics instead. */
-  readonly fatal: Error | null;
+  readonly fatal: CodedError | null;
 
   /**
    * Resolves when the node has stopped: with the {@link RaftNode.fatal} error after a failure, or
-   * with `null` after `shutdown()` or removal from the cluster. All background work has finished by
-   * then, unless shutdown timed out after 10 seconds. If a write hangs, it therefore resolves 10
-   * seconds after `Config.diskTimeout` expires, or after 20 seconds by default. Never rejects. No Go
-   * equivalent.
+   * with `null` after `shutdown()`. Never rejects. No Go equivalent.
+   *
+   * A leader that removes itself also stops, with `null`, unless `shutdownOnRemove` is false. A
+   * removed follower keeps running, so this promise stays pending.
+   *
+   * All background work has finished when it resolves, unless shutdown timed out after 10 seconds.
+   * If a write hangs, it therefore resolves 10 seconds after `Config.diskTimeout` expires, or after
+   * 20 seconds by default.
    */
-  readonly stopped: Promise<Error | null>;
+  readonly stopped: Promise<CodedError | null>;
 }
 
 /** An event, together with the node that emitted it. Go: `Observation`. */

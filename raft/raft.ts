@@ -1,5 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkStream } from '../internal/checks.ts';
+import type { CodedError } from '../internal/raft-error.ts';
 import { setSliceClock } from '../internal/time/time-slicer.ts';
 import { WallTimeCache } from '../internal/time/wall-time-cache.ts';
 import { assertBytes } from '../internal/validators.ts';
@@ -59,13 +60,14 @@ import type { Timeout } from './timeout.ts';
  * A new node stays idle until you call `bootstrapCluster()` or an existing leader adds it with
  * `addVoter()`. To write, call `apply()` on the leader. For a linearizable read, await
  * `readIndex()` on the leader and then read your state machine. Followers do not forward these
- * calls: they fail with `ErrNotLeader`, and `leaderWithID()` tells you where to retry.
+ * calls: they fail with `ErrNotLeader`, and `leaderWithID()` identifies the leader.
  *
  * Asynchronous methods return a {@link Future}, which you can await like a promise. Timeouts are in
  * milliseconds, with 0 meaning no limit, and can be combined with an `AbortSignal`.
  *
  * The node stops if a store write fails or the state machine throws while applying a command; watch
- * `stopped` to detect that. When you are done, call `shutdown()` and then close the stores.
+ * `stopped` to detect that. When you are done, call `shutdown()` and then close the stores. A
+ * follower that is removed from the cluster keeps running until you shut it down.
  *
  * To substitute a fake in tests, write your code against {@link RaftNode}. Go: `Raft`.
  */
@@ -313,11 +315,11 @@ export class Raft implements RaftNode {
     this.#runner.observers.deregister(observer);
   }
 
-  get fatal(): Error | null {
+  get fatal(): CodedError | null {
     return this.#runner.fatal;
   }
 
-  get stopped(): Promise<Error | null> {
+  get stopped(): Promise<CodedError | null> {
     return this.#runner.ended;
   }
 

@@ -111,9 +111,22 @@ export interface FSMSnapshot {
    * snapshot fails if a write fails, or if this method throws, rejects, returns an error, or
    * cancels the open sink. `sink` is a proxy for the store's sink; after `shutdown()`, its writes
    * reject with `ErrRaftShutdown`.
-   * Go: `FSMSnapshot.Persist`.
+   *
+   * A returned promise is awaited, and any value but an error is ignored, so
+   * `persist: (sink) => sink.write(bytes)` is enough. Go: `FSMSnapshot.Persist`.
    */
-  persist(sink: SnapshotSink): MaybePromise<void>;
+  // The second signature accepts any result, while a caller still sees `MaybePromise<void>`. Both
+  // are methods, so that an implementation may name a more specific sink.
+  persist: (
+    | {
+        /** Writes the state. */
+        persist(sink: SnapshotSink): MaybePromise<void>;
+      }
+    | {
+        /** Writes the state, and returns a value that the node ignores. */
+        persist(sink: SnapshotSink): void;
+      }
+  )['persist'];
   /**
    * Called exactly once when the snapshot is no longer needed, whether it was written or not. A
    * returned promise is awaited. Go: `FSMSnapshot.Release`.

@@ -1,4 +1,5 @@
 import { type Channel, ChannelClosedError } from '../../internal/channel.ts';
+import type { CodedError } from '../../internal/raft-error.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { ServerAddress, ServerID } from '../configuration.ts';
 import type { SharedRead } from './log.ts';
@@ -292,7 +293,7 @@ export interface AppendFuture {
    * awaitable, as returning it from an async function would then wait for the reply. Go:
    * `AppendFuture.Error`.
    */
-  error(): Promise<Error | null>;
+  error(): Promise<CodedError | null>;
   /** Returns the time at which the request was sent. Go: `AppendFuture.Start`. */
   start(): Date;
   /** Returns the request. Go: `AppendFuture.Request`. */

@@ -338,7 +338,7 @@ export class EffectRunner {
       const waiter = pendingReplies.take(requestID);
       if (waiter === undefined) continue;
       assert(waiter instanceof EntryWaiter, `request ${requestID} cannot be bound to an entry`);
-      entry.forwardTo(waiter.future);
+      waiter.follow(entry, index);
     }
   }
 }

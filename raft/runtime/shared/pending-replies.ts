@@ -23,6 +23,15 @@ export class EntryWaiter {
     this.future = future;
   }
 
+  /** Waits for the entry at `index`, whose own future is `entry`. */
+  follow(entry: EntryFuture, index: number): void {
+    this.future.setIndex(index);
+    entry.whenSettled(() => {
+      if (entry.failure === null) this.future.applied(entry.response());
+      else this.future.lost(entry.failure);
+    });
+  }
+
   settle(value: unknown): void {
     this.future.applied(value);
   }
