@@ -62,6 +62,7 @@ class Subject {
   readonly fsm: RecordingFSM;
   readonly results: unknown[] = [];
   readonly #events: unknown[] = [];
+  readonly #peerEvents: unknown[] = [];
   #stopped: unknown = 'pending';
   #controller = new AbortController();
 
@@ -76,6 +77,7 @@ class Subject {
       observe: ({ data }) => {
         if (data.kind === 'LeaderObservation' && data.leaderID !== '')
           this.#events.push(data.leaderID);
+        if (data.kind === 'PeerObservation') this.#peerEvents.push(data);
         // A fake node wins elections without campaigning.
         if (data.kind !== 'RaftState' || data.state === RaftState.Candidate) return;
         if (this.#events.findLast(Number.isInteger) !== data.state) this.#events.push(data.state);
@@ -119,6 +121,7 @@ class Subject {
       results: this.results,
       fsmCalls: this.fsm.calls,
       events: this.#events,
+      peerEvents: this.#peerEvents,
       state: [raft.state(), role, state],
       leader: [raft.leader(), raft.leaderWithID(), leader],
       fatal: codeOf(raft.fatal),
@@ -340,3 +343,19 @@ it('fails a bootstrap like a real node after it has demoted itself', async () =>
     { ...step, name: 'bootstrapCluster' },
   ]);
 });
+
+it.each(['waitForApplied', 'readIndex'] as const)(
+  'fails %s like a real node if a later command of the same batch throws',
+  async (name) => {
+    const step = { command: 'valid', server: 'self', timeout: 'none', offset: 0 } as const;
+    await compare([
+      { ...step, name: 'pauseFSM' },
+      { ...step, name: 'apply' },
+      { ...step, name },
+      { ...step, name: 'apply' },
+      { ...step, name },
+      { ...step, name: 'apply', command: 'throws' },
+      { ...step, name: 'resumeFSM' },
+    ]);
+  },
+);

@@ -16,14 +16,24 @@ export type NewEntry = Pick<Log, 'type'> & LogInput;
 class AppliedIndex {
   readonly #waiting = new Map<SettableFuture<void>, number>();
   #index = 1;
+  #batchEnd = 1;
   #isClosed = false;
 
   get index(): number {
     return this.#index;
   }
 
+  /**
+   * Call this before applying an entry. Like a real node, a fake one treats the entries that have
+   * queued up as one batch, and wakes waiters only when the whole batch has been applied.
+   */
+  startEntry(lastIndex: number): void {
+    if (this.#index >= this.#batchEnd) this.#batchEnd = lastIndex;
+  }
+
   advance(index: number): void {
     this.#index = index;
+    if (index < this.#batchEnd) return;
     for (const [future, wanted] of this.#waiting) if (wanted <= index) future.succeed();
   }
 
@@ -110,7 +120,9 @@ export class FakeLog {
     this.lastIndex += 1;
     const index = this.lastIndex;
     this.work.run(() => {
-      if (!this.#isClosed) this.applied.advance(index);
+      if (this.#isClosed) return;
+      this.applied.startEntry(this.lastIndex);
+      this.applied.advance(index);
     });
   }
 
@@ -136,6 +148,7 @@ export class FakeLog {
     const fail = (thrown: unknown): void => this.#onFatal(asError(thrown));
     const apply = (): MaybePromise<Response> => {
       if (this.#isClosed) throw ErrRaftShutdown;
+      this.applied.startEntry(this.lastIndex);
       return run(log);
     };
     this.work.settle(apply, finish, fail);

@@ -17,6 +17,7 @@ import type { Future } from '../../raft/future.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';
 import { newInmemTransport } from '../../transport/index.ts';
+import { inmemConfig, makeCluster } from '../kit/make-cluster.ts';
 import { MockFSM } from '../kit/mock-fsm.ts';
 import { newVirtualClock } from '../kit/virtual-clock.ts';
 import { FakeRaft } from './fake-raft.ts';
@@ -343,6 +344,17 @@ describe('newRaft with fake timers', () => {
     await expect(start({ strictTestGuard: true })).rejects.toMatchObject({
       code: 'ERR_FAKE_TIMERS',
     });
+  });
+
+  it('fails makeCluster with the remedy, which works', async () => {
+    vi.useFakeTimers();
+    await expect(makeCluster(3)).rejects.toMatchObject({
+      code: 'ERR_FAKE_TIMERS',
+      message: expect.stringContaining('newVirtualClock'),
+    });
+    const cluster = await makeCluster(3, { ...inmemConfig(), clock: newVirtualClock() });
+    await (await cluster.leader()).barrier();
+    await cluster.close();
   });
 
   it('does not warn if the node has a custom clock', async () => {

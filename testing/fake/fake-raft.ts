@@ -5,7 +5,7 @@ import type { Channel } from '../../internal/channel.ts';
 import { checkStream } from '../../internal/checks.ts';
 import { isPromiseLike, newDeferred } from '../../internal/deferred.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { type CodedError, RaftError } from '../../internal/raft-error.ts';
 import {
   assertBoolean,
   assertBytes,
@@ -156,7 +156,8 @@ function checkFSM(fsm: FSM): void {
  * A test double for code that uses a `RaftNode`. It applies every command to the state machine
  * immediately, with no log, disk, network or timers. It starts as the leader; after {@link
  * FakeRaft.loseLeadership} it rejects requests like a follower. Argument validation, abort signals
- * and the entries passed to the state machine match those of a real node.
+ * and the entries passed to the state machine match those of a real node. Observers receive
+ * `RaftState`, `LeaderObservation` and `PeerObservation` events.
  *
  * @example
  * ```ts
@@ -175,7 +176,7 @@ export class FakeRaft implements RaftNode {
   #fatal: Error | null = null;
   readonly #stopped = newDeferred<Error | null>();
   /** Resolves with `fatal` after the node has stopped. */
-  readonly stopped: Promise<Error | null> = this.#stopped.promise;
+  readonly stopped: Promise<CodedError | null> = this.#stopped.promise;
   readonly #fsm: FSM;
   readonly #self: LeaderInfo;
   readonly #role = new FakeRole(this);
@@ -204,7 +205,7 @@ export class FakeRaft implements RaftNode {
   }
 
   /** The state machine failure that stopped the node, or null. */
-  get fatal(): Error | null {
+  get fatal(): CodedError | null {
     return this.#fatal;
   }
 
@@ -225,6 +226,7 @@ export class FakeRaft implements RaftNode {
     if (this.#role.state === RaftState.Shutdown || this.#role.state === RaftState.Leader) return;
     this.#log.beginTerm();
     this.#role.become(RaftState.Leader, this.#self);
+    this.#role.notifyPeerChanges(new Configuration([]), this.#configuration, this.#self.id);
   }
 
   apply(command: Uint8Array | null, timeout: Timeout = 0): ApplyFuture {
@@ -256,8 +258,8 @@ export class FakeRaft implements RaftNode {
     const future = new SettableFuture<number>();
     const applied = this.#log.applied.waitFor(index, signal === undefined ? 0 : { signal });
     applied.whenSettled(() => {
-      if (this.#log.applied.index >= index) future.succeed(index);
-      else future.fail(signal?.aborted ? abortedBy(signal) : ErrRaftShutdown);
+      if (applied.failure === null) future.succeed(index);
+      else future.fail(applied.failure);
     });
     return future;
   }
@@ -595,8 +597,10 @@ export class FakeRaft implements RaftNode {
     }
     const entry = { type: LogType.LogConfiguration, data: encodeConfiguration(next) };
     this.#append(entry, future, (log) => andThen(applyEntry(this.#fsm, log), () => {}));
+    const previous = this.#configuration;
     this.#configuration = next;
     this.#configurationIndex = this.#log.lastIndex;
+    this.#role.notifyPeerChanges(previous, next, this.#self.id);
     if (!hasVote(next, this.#self.id)) this.#follow(NO_LEADER);
     if (!inConfiguration(next, this.#self.id)) this.#log.work.run(() => this.#stop(null));
   }

@@ -63,6 +63,16 @@ export class FakeRole {
     this.#notify({ kind: 'LeaderObservation', leader: leaderAddr, leaderAddr, leaderID });
   }
 
+  /** Reports the servers to which the leader `self` would start or stop replicating. */
+  notifyPeerChanges(before: Configuration, after: Configuration, self: ServerID): void {
+    for (const peer of [...after.servers, ...before.servers]) {
+      const added = !inConfiguration(before, peer.id);
+      const removed = !inConfiguration(after, peer.id);
+      if (peer.id === self || !(added || removed)) continue;
+      this.#notify({ kind: 'PeerObservation', removed, peer: { ...peer } });
+    }
+  }
+
   #notify(data: ObservationData): void {
     void this.observers.notify({ raft: this.#raft, data });
   }

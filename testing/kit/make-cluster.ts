@@ -5,7 +5,13 @@ import { type Logger, silentLogger } from '../../internal/log/logger.ts';
 import { type Random, seededRandom } from '../../internal/random.ts';
 import { assertIndex } from '../../internal/validators.ts';
 import { bootstrapCluster } from '../../raft/bootstrap.ts';
-import { type Config, clockOf, defaultConfig, randomOf } from '../../raft/config.ts';
+import {
+  type Config,
+  checkFakeTimers,
+  clockOf,
+  defaultConfig,
+  randomOf,
+} from '../../raft/config.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
 import { type DurableFSM, isDurableStorage } from '../../raft/ports/durable-fsm.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
@@ -133,7 +139,8 @@ function partsForRestart(parts: ClusterParts, opts: MakeClusterOpts): ClusterPar
  * otherwise silent. Go: `MakeClusterCustom`, without the `*testing.T`.
  *
  * @returns the cluster, which the caller must close; rejects with any error from `bootstrapCluster`
- *   or `newRaft`, such as `ERR_INVALID_CONFIG`
+ *   or `newRaft`, such as `ERR_INVALID_CONFIG`, and with `ERR_FAKE_TIMERS` if fake timers are
+ *   installed and `conf.clock` is not set
  *
  * @example
  * ```ts
@@ -167,6 +174,8 @@ export async function makeClusterCustom(opts: MakeClusterOpts): Promise<Cluster>
   ]);
   assertIndex('number of nodes', opts.peers);
   const conf = opts.conf ?? inmemConfig();
+  // The nodes of a test cluster are silent, so nobody would see a warning.
+  if (conf.strictTestGuard !== false) checkFakeTimers({ ...conf, strictTestGuard: true });
   const { longstopTimeout = LONGSTOP_MS } = opts;
   const renew = (parts: ClusterParts) => partsForRestart(parts, opts);
   const cluster = new Cluster({ conf, longstopTimeout, renew });
