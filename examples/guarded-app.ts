@@ -26,11 +26,15 @@ function coalesceChunks(): Transform {
   });
 }
 
-/** Creates a Fastify app that rejects cross-site requests and bounds its clients' memory use. */
-export function guardedApp(): FastifyInstance {
+/**
+ * Creates a Fastify app that rejects cross-site requests and bounds its clients' memory use.
+ *
+ * @param names allowed host names, in addition to IP addresses and `localhost`
+ */
+export function guardedApp(names: readonly string[] = []): FastifyInstance {
   const app = fastify({ serverFactory: limitedServer });
   app.addHook('onRequest', async ({ method, headers }, reply) => {
-    const error = validateRequest(method, headers, []);
+    const error = validateRequest(method, headers, names);
     return error === null ? undefined : reply.code(403).send(`${error}\n`);
   });
   // Errors propagate to Fastify through the returned stream.

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import {
   createServer,
   type IncomingHttpHeaders,
@@ -5,7 +6,6 @@ import {
   type Server,
 } from 'node:http';
 import { isIP } from 'node:net';
-import { maxIncomingConnections } from '../transport/network/open-files.ts';
 
 /** Maximum concurrent connections across all clients. Bounds the memory held by requests. */
 const MAX_CONNECTIONS = 256;
@@ -13,6 +13,19 @@ const MAX_CONNECTIONS = 256;
 const IDLE_TIMEOUT_MS = 60_000;
 /** A connection is closed if its request takes longer than this to arrive. */
 const REQUEST_TIMEOUT_MS = 60_000;
+/** File descriptors that quorate reserves for Node.js, data files and outgoing connections. */
+const RESERVED_FILES = 52;
+
+/** Returns half of the unreserved file descriptors. The Raft port may use the other half. */
+function maxIncomingConnections(): number {
+  try {
+    const limits = readFileSync('/proc/self/limits', 'latin1');
+    const files = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
+    return Math.floor((files - RESERVED_FILES) / 2);
+  } catch {
+    return Number.POSITIVE_INFINITY; // Only Linux has this file.
+  }
+}
 
 /** An HTTP server that limits its connections, and serves one request at a time on each. */
 export function limitedServer(serve: RequestListener): Server {

@@ -1,0 +1,102 @@
+/** The HTTP routes. */
+import { Readable } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
+import type { FastifyInstance } from 'fastify';
+import { guardedApp } from '../guarded-app.ts';
+import { inChunks } from './fsm.ts';
+import { HTTPError, NOT_APPLIED } from './http.ts';
+import { parseChanges, parseContact, parseJSON, parseText } from './input.ts';
+import { admit, type JoinReply, statusOf } from './membership.ts';
+import {
+  applyAsLeader,
+  catchUp,
+  forward,
+  REQUEST_TIMEOUT_MS,
+  read,
+  type Service,
+  throwRetryable,
+  write,
+} from './service.ts';
+
+/** Fastify limits a client's body to 1 MiB. Encoding it as JSON can make it six times as long. */
+const MAX_FORWARDED_BYTES = 7 * 2 ** 20;
+
+interface Route {
+  Params: { '*': string };
+  Querystring: { id?: string };
+  Body: Buffer | undefined;
+}
+
+const deadline = () => AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+
+async function* jsonLines(records: Iterable<[string, string]>): AsyncGenerator<string> {
+  for (const chunk of inChunks(records)) {
+    yield chunk.map((record) => `${JSON.stringify(record)}\n`).join('');
+    // A fast client causes no backpressure, and would otherwise delay heartbeats.
+    await setImmediate();
+  }
+}
+
+function addClientRoutes(app: FastifyInstance, service: Service, isServing: () => boolean): void {
+  app.addHook('onRequest', async () => {
+    if (!isServing()) throw new HTTPError(NOT_APPLIED, 'this server is joining or shutting down');
+  });
+  app.get('/ready', async () => {
+    await catchUp(service, deadline()).catch(throwRetryable);
+    return 'ready\n';
+  });
+  app.get<Route>('/kv/*', async ({ params }) => {
+    const value = await read(service, (fsm) => fsm.get(params['*']));
+    if (value === undefined) throw new HTTPError(404, 'key not found');
+    return value;
+  });
+  app.put<Route>('/kv/*', async ({ params, body }) => {
+    return await write(service, parseChanges([[params['*'], parseText(body)]]));
+  });
+  app.delete<Route>('/kv/*', async ({ params }) => {
+    return await write(service, parseChanges([[params['*'], null]]));
+  });
+  app.post<Route>('/kv', async ({ body }) => {
+    return await write(service, parseChanges(parseJSON(body)));
+  });
+  app.get('/kv', async (_request, reply) => {
+    const records = await read(service, (fsm) => fsm.records());
+    return reply.type('application/x-ndjson').send(Readable.from(jsonLines(records)));
+  });
+}
+
+/** These routes receive forwarded requests. They fail on a follower, so a request cannot loop. */
+function addLeaderRoutes(app: FastifyInstance, service: Service): void {
+  app.addHook<Route>('preHandler', async ({ query }) => {
+    if (query.id === service.self.id) return;
+    throw new HTTPError(NOT_APPLIED, 'the request was meant for another server');
+  });
+  app.post<Route>('/leader/apply', { bodyLimit: MAX_FORWARDED_BYTES }, async ({ body }) => {
+    return await applyAsLeader(service, parseChanges(parseJSON(body)), deadline());
+  });
+  app.post('/leader/read-index', async () => {
+    return { index: await service.raft.readIndex(REQUEST_TIMEOUT_MS).catch(throwRetryable) };
+  });
+  app.post<Route>('/leader/join', async ({ body }) => {
+    return await admit(service, parseContact(parseJSON(body)), deadline()).catch(throwRetryable);
+  });
+}
+
+/** Creates the HTTP API. Clients are turned away unless `isServing` returns true, but peers are not. */
+export function createApp(service: Service, isServing: () => boolean): FastifyInstance {
+  const app = guardedApp([service.self.httpAddress]);
+  // Each route parses its own body, regardless of the Content-Type.
+  app.removeAllContentTypeParsers();
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, async (_: unknown, body: Buffer) => body);
+
+  app.get('/status', async () => statusOf(service));
+  app.post<Route>('/join', async ({ body }, reply) => {
+    const joiner = parseContact(parseJSON(body));
+    const result = await forward<JoinReply>(service, 'join', joiner, deadline());
+    return reply.code(result.isVoter ? 200 : 202).send(result);
+  });
+  // A hook applies only to the routes in its own scope.
+  app.register(async (scope) => addClientRoutes(scope, service, isServing));
+  app.register(async (scope) => addLeaderRoutes(scope, service));
+  return app;
+}

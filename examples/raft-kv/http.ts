@@ -1,0 +1,55 @@
+/** Requests between servers, and the errors that say whether a retry is safe. */
+import { once } from 'node:events';
+import { Agent, request } from 'node:http';
+import { text } from 'node:stream/consumers';
+
+/** The request had no effect and never will, so it is safe to retry. */
+export const NOT_APPLIED = 503;
+/** The write may have been applied, or may be applied later. A retry could apply it twice. */
+export const OUTCOME_UNKNOWN = 504;
+
+/** An error that Fastify sends with the given status code. */
+export class HTTPError extends Error {
+  readonly statusCode: number;
+
+  constructor(statusCode: number, message: string) {
+    super(message);
+    this.statusCode = statusCode;
+  }
+}
+
+// Use only a share of a peer's 256 connections, and close idle ones long before the peer does.
+const agent = new Agent({ keepAlive: true, maxSockets: 32, timeout: 5000 });
+
+/** Sends a POST request to another server, or a GET request if `body` is null. Never retries. */
+export async function callPeer<Reply>(
+  httpAddress: string,
+  path: string,
+  body: object | null,
+  signal: AbortSignal,
+): Promise<Reply> {
+  // Only a request that never had a connection was certainly not received. A reset proves nothing,
+  // even on a reused connection: the peer may have committed the write just before it crashed.
+  let failureStatus = NOT_APPLIED;
+  const onConnected = () => {
+    failureStatus = OUTCOME_UNKNOWN;
+  };
+  try {
+    const method = body === null ? 'GET' : 'POST';
+    const outgoing = request(`http://${httpAddress}${path}`, { method, agent, signal });
+    outgoing.once('socket', (socket) => {
+      if (socket.connecting) socket.once('connect', onConnected);
+      else onConnected();
+    });
+    // Errors are reported by `once` before the response starts, and by its stream afterward.
+    outgoing.on('error', () => {});
+    outgoing.end(body === null ? undefined : JSON.stringify(body));
+    const [response] = await once(outgoing, 'response');
+    const reply = JSON.parse(await text(response));
+    if (response.statusCode < 300) return reply;
+    throw new HTTPError(response.statusCode, `${httpAddress}: ${reply.message}`);
+  } catch (error) {
+    if (error instanceof HTTPError) throw error;
+    throw new HTTPError(failureStatus, `${httpAddress}: ${error}`);
+  }
+}

@@ -1,0 +1,56 @@
+/** The command line. */
+import { parseArgs } from 'node:util';
+import { isAddress } from './input.ts';
+
+const USAGE = `usage: server.js [init] --data DIR --join HOST:PORT,... [options]
+  init     create a new cluster and exit; run it once, on one server
+  --data   the data directory
+  --join   the HTTP addresses of all servers, which may include this one
+  --name   the prefix of this server's ID (default: node)
+  --raft   this server's Raft address (default: 127.0.0.1:7001)
+  --http   this server's HTTP address (default: 127.0.0.1:8001)`;
+
+export interface Options {
+  readonly isInit: boolean;
+  readonly name: string;
+  readonly directory: string;
+  readonly raftAddress: string;
+  readonly httpAddress: string;
+  /** The HTTP addresses of the other servers. */
+  readonly peers: readonly string[];
+}
+
+/** Parses the command line, or prints the usage and exits. */
+export function parseOptions(): Options {
+  try {
+    const { values, positionals } = parseArgs({
+      allowPositionals: true,
+      options: {
+        data: { type: 'string' },
+        join: { type: 'string', multiple: true },
+        name: { type: 'string', default: 'node' },
+        raft: { type: 'string', default: '127.0.0.1:7001' },
+        http: { type: 'string', default: '127.0.0.1:8001' },
+      },
+    });
+    const command = positionals.join(' ');
+    if (command !== '' && command !== 'init') throw new Error(`unknown command "${command}"`);
+    if (!values.data || !values.join) throw new Error('--data and --join are required');
+    const servers = values.join.flatMap((list) => list.split(','));
+    for (const address of [values.raft, values.http, ...servers]) {
+      if (!isAddress(address))
+        throw new Error(`"${address}" is not a host:port that peers can use`);
+    }
+    return {
+      isInit: command === 'init',
+      name: values.name,
+      directory: values.data,
+      raftAddress: values.raft,
+      httpAddress: values.http,
+      peers: servers.filter((address) => address !== values.http),
+    };
+  } catch (error) {
+    console.error(`${error}\n${USAGE}`);
+    return process.exit(2);
+  }
+}

@@ -1,0 +1,127 @@
+/** A replicated key-value service on the Raft API. README.md explains how to run and copy it. */
+import { extname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { urlToHttpOptions } from 'node:url';
+import type { FastifyInstance } from 'fastify';
+import {
+  bootstrapCluster,
+  type Config,
+  defaultConfig,
+  loadOrCreateServerID,
+  newRaft,
+  tuneGC,
+} from 'quorate';
+import { serveAdmin } from 'quorate/admin';
+import { newLogger } from 'quorate/observer';
+import { newFileSnapshotStore } from 'quorate/snapshot';
+import { newLMDBStore } from 'quorate/store/lmdb';
+import { newTCPTransport } from 'quorate/transport';
+import { withSnapshotWorker } from 'quorate/worker';
+import { createApp } from './app.ts';
+import type { KeyValueFSM } from './fsm.ts';
+import { logObservations, monitorLeadership } from './leadership.ts';
+import { assertNoCluster, joinCluster } from './membership.ts';
+import { type Options, parseOptions } from './options.ts';
+import { REQUEST_TIMEOUT_MS, type Service } from './service.ts';
+
+const RETAINED_SNAPSHOTS = 2;
+const MAX_POOL = 3;
+const RPC_TIMEOUT_MS = 10_000;
+const DRAIN_INTERVAL_MS = 50;
+/** fsm.ts if Node.js runs the sources, and fsm.js if they were compiled. */
+const FSM_MODULE = new URL(`./fsm${extname(import.meta.url)}`, import.meta.url);
+
+/** A pino logger that does not block the node if its output is slow. */
+const logger = newLogger({ level: 'INFO' });
+
+async function openComponents({ name, directory, raftAddress }: Options) {
+  const store = await newLMDBStore(join(directory, 'raft'));
+  const snapshots = await newFileSnapshotStore(directory, RETAINED_SNAPSHOTS, logger);
+  const transport = await newTCPTransport(
+    raftAddress,
+    raftAddress,
+    MAX_POOL,
+    RPC_TIMEOUT_MS,
+    logger,
+  );
+  const config: Config = {
+    ...defaultConfig(),
+    // The ID is stored with the data, so a server that loses its disk returns as a new server.
+    localID: await loadOrCreateServerID(store, name),
+    // Without this, a read on a follower can wait `commitTimeout` to hear about the last commit.
+    eagerCommit: true,
+    // A command can be a large batch, so keep fewer than the default 10,240 after a snapshot.
+    trailingLogs: 256,
+    logger,
+  };
+  return { config, store, snapshots, transport };
+}
+
+/** Creates a cluster whose only member is this server. Fails if the server has state. */
+async function init(options: Options): Promise<void> {
+  await assertNoCluster(options.peers);
+  const { config, store, snapshots, transport } = await openComponents(options);
+  const servers = [{ id: config.localID, address: transport.localAddr() }];
+  await bootstrapCluster(config, store, store, snapshots, transport, { servers });
+  await transport.close();
+  await store.close();
+  logger.info({ id: config.localID }, 'created a cluster; now start this server without init');
+}
+
+/** Stops listening, and gives the requests in progress time to finish. */
+async function drain(app: FastifyInstance): Promise<void> {
+  const timer = setInterval(() => app.server.closeIdleConnections(), DRAIN_INTERVAL_MS);
+  await Promise.race([app.close(), sleep(REQUEST_TIMEOUT_MS)]);
+  clearInterval(timer);
+}
+
+/** Runs the server until it is told to stop. Throws if the node stops for any other reason. */
+async function serve(options: Options): Promise<void> {
+  const stopRequested = new Promise<null>((resolve) => {
+    // "disconnect" fires if a parent that started this process with `fork` exits.
+    for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.on(event, () => resolve(null));
+    if (process.connected === false) resolve(null);
+  });
+  const fsm = await withSnapshotWorker<KeyValueFSM>(FSM_MODULE);
+  const { config, store, snapshots, transport } = await openComponents(options);
+  const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+  serveAdmin(raft);
+
+  const self = { id: config.localID, httpAddress: options.httpAddress };
+  const service: Service = { raft, fsm, logger, self, raftAddress: transport.localAddr() };
+  void logObservations(service);
+  void monitorLeadership(service);
+
+  let isVoter = false;
+  let isStopping = false;
+  const app = createApp(service, () => isVoter && !isStopping);
+  const { hostname, port } = urlToHttpOptions(new URL(`tcp://${self.httpAddress}`));
+  await app.listen({ host: String(hostname), port: Number(port) });
+  logger.info(self, 'listening');
+  void joinCluster(service, options.peers).then((hasJoined) => {
+    isVoter = hasJoined;
+    if (hasJoined) logger.info(self, 'the leader confirmed that this server is a voter');
+  });
+
+  const nodeStopped = raft.stopped.then((fatal) => fatal ?? new Error('removed from the cluster'));
+  const failure = await Promise.race([stopRequested, nodeStopped]);
+  isStopping = true;
+  // Hand over leadership before closing the port that followers forward to. On a follower, this
+  // call fails harmlessly.
+  await raft.leadershipTransfer().error();
+  await drain(app);
+  // Do not wait for the store after a failure: its disk may be hung.
+  if (failure !== null) throw failure;
+  await raft.shutdown();
+  await store.close();
+}
+
+tuneGC();
+const options = parseOptions();
+try {
+  await (options.isInit ? init(options) : serve(options));
+  process.exit(0);
+} catch (error) {
+  logger.error({ error }, options.isInit ? 'init failed' : 'the server stopped');
+  process.exit(1);
+}
