@@ -15,13 +15,25 @@ const LIBRARIES: Readonly<Record<string, string>> = {
 };
 
 function membersOf({ children, type }: DeclarationReflection): DeclarationReflection[] {
-  return children ?? (type?.type === 'reflection' ? type.declaration.children : undefined) ?? [];
+  // Constants are the members of a frozen object, whose type is `Readonly<{ ... }>`.
+  const shape =
+    type?.type === 'reference' && type.name === 'Readonly' ? type.typeArguments?.[0] : type;
+  return children ?? (shape?.type === 'reflection' ? shape.declaration.children : undefined) ?? [];
+}
+
+/** A symbol that two modules export is documented in one, and referenced from the other. */
+function original(symbol: DeclarationReflection): DeclarationReflection {
+  const target = symbol.isReference() ? symbol.getTargetReflectionDeep() : symbol;
+  return target.isDeclaration() ? target : symbol;
 }
 
 /** A type and a value may share a name, so a path can resolve to several symbols. */
 function find(owners: DeclarationReflection[], path: readonly string[]): DeclarationReflection[] {
   const step = (found: DeclarationReflection[], name: string) =>
-    found.flatMap(membersOf).filter((member) => member.name === name);
+    found
+      .flatMap(membersOf)
+      .filter((member) => member.name === name)
+      .map(original);
   return path.reduce(step, owners);
 }
 

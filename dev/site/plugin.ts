@@ -20,7 +20,14 @@ import { addGuides, type Guide } from './guides.ts';
 import { anchorRows, linkCitations, linkNames } from './links.ts';
 import { extendMarkdown } from './markdown.ts';
 import { mergeRaftNode } from './raft-node.ts';
-import { extendSearch, namedRows, preferWholeWords, sections } from './search.ts';
+import {
+  editSearchScript,
+  extendSearch,
+  namedRows,
+  type PinnedResults,
+  pinGoNames,
+  sections,
+} from './search.ts';
 
 /** The playground's path within the site. */
 export const PLAYGROUND = 'playground.html';
@@ -30,9 +37,9 @@ const ERRORS_GUIDE = 'docs/reference/errors.md';
 const AFTER_TYPEDOC = -10_000;
 /** Links shown above the navigation on every page. */
 const SHORTCUTS = {
+  Tutorial: 'docs/getting-started/raft-api.html',
   newRaft: 'functions/quorate.newRaft.html',
   Raft: 'classes/quorate.Raft.html',
-  startReplica: 'functions/quorate_replica.startReplica.html',
   Playground: PLAYGROUND,
 };
 
@@ -64,6 +71,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   const urls = new Map<RouterTarget, string>();
   let guides: Guide[] = [];
   let goNames: GoNames = new Map();
+  let pinned: PinnedResults = new Map();
   let targets = new Map<string, string>();
 
   class SiteRouter extends KindRouter {
@@ -97,8 +105,15 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   renderer.on(RendererEvent.BEGIN, ({ project }) => {
     if (renderer.router) targets = linkTargets(project, guides, renderer.router);
   });
-  renderer.on(IndexEvent.PREPARE_INDEX, (index) => extendSearch(index, guides, goNames, urls));
-  renderer.on(RendererEvent.END, (site) => preferWholeWords(site.outputDirectory), AFTER_TYPEDOC);
+  renderer.on(IndexEvent.PREPARE_INDEX, (index) => {
+    extendSearch(index, guides, goNames, urls);
+    if (renderer.router) pinned = pinGoNames(index, goNames, renderer.router, urls);
+  });
+  renderer.on(
+    RendererEvent.END,
+    (site) => editSearchScript(site.outputDirectory, pinned),
+    AFTER_TYPEDOC,
+  );
   renderer.hooks.on('sidebar.begin', (context) => links(context, SHORTCUTS));
   renderer.hooks.on('content.begin', (context) => {
     const isPlaygroundGuide = context.page.url === 'docs/getting-started/playground.html';

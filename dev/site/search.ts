@@ -1,6 +1,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DocumentReflection, type IndexEvent, type RouterTarget, Slugger } from 'typedoc';
+import {
+  DeclarationReflection,
+  DocumentReflection,
+  type IndexEvent,
+  ReflectionKind,
+  type Router,
+  type RouterTarget,
+  Slugger,
+} from 'typedoc';
 import { KEYWORDS, RESULT_TITLES } from './contents.ts';
 import type { GoNames } from './go-names.ts';
 import type { Guide } from './guides.ts';
@@ -92,19 +100,85 @@ export function extendSearch(
   }
 }
 
-/**
- * Ranks whole words above parts of words. TypeDoc searches for `*word*`, so "disk full" would find
- * "Diskless workers" first. It has no option for the query, so this edits the site's copy of its
- * script.
- */
-export function preferWholeWords(siteDirectory: string): void {
+/** Maps a query to the positions in the search index that come first, best first. */
+export type PinnedResults = ReadonlyMap<string, readonly number[]>;
+
+/** Orders the symbols that share a name. For example, `AddVoter` is a method and a constant. */
+function precedence([symbol, goName]: [DeclarationReflection, string]): number {
+  if (goName.startsWith('Raft.')) return 2;
+  if (goName.includes('.')) return symbol.inheritedFrom || symbol.implementationOf ? 5 : 4;
+  const isConstant = symbol.kindOf(ReflectionKind.Property);
+  if (isConstant) return 3;
+  // Of a type and a value with the same name, the value's page lists the constants.
+  return symbol.kindOf(ReflectionKind.TypeAlias) ? 1 : 0;
+}
+
+/** Indexes a constant such as `ServerSuffrage.Voter`, which TypeDoc omits. Returns its position. */
+function indexConstant(
+  index: IndexEvent,
+  constant: DeclarationReflection,
+  router: Router,
+  urls: Map<RouterTarget, string>,
+): number {
+  const owner = constant.parent?.parent;
+  if (!owner?.kindOf(ReflectionKind.Variable)) {
+    throw new Error(`${constant.getFullName()} is missing from the search index`);
+  }
+  const result = new DeclarationReflection(constant.name, ReflectionKind.Variable, owner);
+  // Keep `Leader` and `Voter` below the guides in a search for the ordinary word.
+  result.relevanceBoost = 0.1;
+  urls.set(result, router.getFullUrl(owner));
+  index.searchFields.push({});
+  return index.searchResults.push(result) - 1;
+}
+
+/** Pins each Go name to its counterpart. A member is pinned as both `Raft.Apply` and `Apply`. */
+export function pinGoNames(
+  index: IndexEvent,
+  goNames: GoNames,
+  router: Router,
+  urls: Map<RouterTarget, string>,
+): PinnedResults {
+  const pinned = new Map<string, number[]>();
+  for (const [symbol, name] of [...goNames].sort((a, b) => precedence(a) - precedence(b))) {
+    let position = index.searchResults.indexOf(symbol);
+    if (position === -1) position = indexConstant(index, symbol, router, urls);
+    for (const query of new Set([name, name.replace(/^\w+\./, '')])) {
+      pinned.set(query, [...(pinned.get(query) ?? []), position]);
+    }
+  }
+  return pinned;
+}
+
+/** Edits the site's copy of TypeDoc's script, which has no options for the query or the ranking. */
+export function editSearchScript(siteDirectory: string, pinned: PinnedResults): void {
   const path = join(siteDirectory, 'assets/main.js');
-  const script = readFileSync(path, 'utf8');
+  let script = readFileSync(path, 'utf8');
+  const edit = (pattern: RegExp, replace: (code: string, variable: string) => string) => {
+    if (!pattern.test(script)) throw new Error(`cannot find ${pattern} in ${path}`);
+    script = script.replace(pattern, replace);
+  };
+  // Search for `Config` when given `raft.Config`. Metric names continue in lowercase.
+  edit(/\.value\.trim\(\)/, (query) => String.raw`${query}.replace(/^raft\.(?=[A-Z])/, '')`);
+  // Rank whole words above parts of words, or "disk full" would find "Diskless workers" first.
   // Only plain words are boosted, because punctuation has a meaning in lunr's query syntax.
-  const edited = script.replace(
+  edit(
     /`\*\$\{(\w+)\}\*`/,
-    (substring, word: string) => `(/^\\w+$/.test(${word}) ? ${word} + '^10 ' : '') + ${substring}`,
+    (substring, word) => `(/^\\w+$/.test(${word}) ? ${word} + '^10 ' : '') + ${substring}`,
   );
-  if (edited === script) throw new Error(`cannot find the search query in ${path}`);
-  writeFileSync(path, edited);
+  // After the sort by score, move the pinned results to the top.
+  edit(
+    /(\w+)=\w+\.value\.trim\(\).*?\.sort\(\(\w+,\w+\)=>\w+\.score-\w+\.score\)/s,
+    (search, query) =>
+      `${search}.sort((first, second) => pinRank(${query}, first) - pinRank(${query}, second))`,
+  );
+  script += `
+const pinnedResults = new Map(${JSON.stringify([...pinned])});
+function pinRank(query, result) {
+  const positions = pinnedResults.get(query) ?? [];
+  const rank = positions.indexOf(Number(result.ref));
+  return rank === -1 ? positions.length : rank;
+}
+`;
+  writeFileSync(path, script);
 }

@@ -9,6 +9,7 @@ import type { Page } from 'puppeteer-core';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { newProfile } from '../browser/profile.ts';
 import { readText } from '../lint/source-tree.ts';
+import { readSurface } from '../parity/surface-list.ts';
 import { ROOT } from '../root.ts';
 
 let page: Page;
@@ -78,9 +79,46 @@ it.each([
 it.each([
   ['addVoter', 'classes/quorate.Raft.html'],
   ['newRaft', 'functions/quorate.newRaft.html'],
+  ['raft.Config', 'interfaces/quorate.Config.html'],
+  ['StoreLogs', 'interfaces/quorate.LogStore.html'],
+  ['Voter', 'variables/quorate.ServerSuffrage.html'],
+  ['NewObserver', 'functions/quorate.newObserver.html'],
   ['ERR_OUTCOME_UNKNOWN', 'docs/reference/errors.html'],
 ])('answers a search for the identifier %s with %s', async (name, expected) => {
   expect(await firstPage(name)).toBe(expected);
+});
+
+it('ranks the counterpart first for every name in hashicorp/raft', async () => {
+  const { functions, errors, constants, types } = readSurface();
+  // If names collide, the later entry wins: a function or type, then a `Raft` method.
+  const counterparts = new Map(constants.map(({ go, name }) => [go, name]));
+  for (const type of types) {
+    for (const { go, name, from } of [...(type.methods ?? []), ...(type.fields ?? [])]) {
+      const counterpart = from ? name : `${type.name}.${name}`;
+      counterparts.set(`${type.go}.${go}`, counterpart);
+      if (type.go === 'Raft') counterparts.set(go, counterpart);
+    }
+  }
+  for (const { go, name } of [...functions, ...errors, ...types]) counterparts.set(go, name);
+
+  await firstResult('Raft'); // waits for the index to load
+  // Run the debounce timer immediately, because there are hundreds of queries.
+  const found = await page.evaluate(`(() => {
+    const input = document.querySelector('#tsd-search-input');
+    const { setTimeout } = window;
+    window.setTimeout = (callback) => callback();
+    try {
+      return Object.fromEntries(${JSON.stringify([...counterparts.keys()])}.map((query) => {
+        input.value = query;
+        input.dispatchEvent(new Event('input'));
+        const title = document.querySelector('#tsd-search-results .text')?.textContent.trim();
+        return [query, title?.match(/^quorate[a-z/]*[.](.*)/)?.[1] ?? 'not a symbol: ' + title];
+      }));
+    } finally {
+      window.setTimeout = setTimeout;
+    }
+  })()`);
+  expect(found).toEqual(Object.fromEntries(counterparts));
 });
 
 async function firstPage(query: string): Promise<string> {
