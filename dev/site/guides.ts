@@ -21,7 +21,8 @@ export interface Guide {
 /** The page that lists all the others. */
 export const INDEX = 'docs/README.md';
 
-const GUIDE_PATH = /^(docs\/(?!api-report\/|maintainers\/).*|CHANGELOG|SECURITY)\.md$/;
+const GUIDE_PATH =
+  /^(docs\/(?!api-report\/|maintainers\/).*|examples\/raft-kv\/README|CHANGELOG|SECURITY)\.md$/;
 const LINK = /\[([^\]]+)\]\((?!\w+:|#)([^)#\s]+)[^)\s]*\)/g;
 const LINKED_IMAGE = /\[(!\[[^\]]*\]\([^)]*\))\]\([^)]*\)/g;
 
@@ -34,10 +35,12 @@ function withoutDeadLinks(text: string): string {
     );
 }
 
-/** Mirrors the directory structure of docs/. */
+/** Mirrors the directory structure of the repository. */
 function urlOf(path: string): string {
-  if (path === INDEX) return 'docs/index.html';
-  return path.toLowerCase().replace(/\.md$/, '.html');
+  return path
+    .replace(/README\.md$/, 'index.md')
+    .toLowerCase()
+    .replace(/\.md$/, '.html');
 }
 
 /** Adds the README as the home page, and one page per guide, titled by its heading. */
