@@ -7,7 +7,7 @@ import { PROTOCOL_HEADER } from '../../addons/admin/protocol/frames.ts';
 import { RequestClient } from '../../addons/admin/protocol/request-client.ts';
 import { RequestKind } from '../../addons/replica/peers/replica-protocol.ts';
 import { replicaPort } from '../../examples/browser/ports.ts';
-import { findPorts } from '../../examples/kv/servers.ts';
+import { findPorts } from '../../examples/demo/servers.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { newMux } from '../../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';

@@ -5,7 +5,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { findPorts } from '../../examples/kv/servers.ts';
+import { findPorts } from '../../examples/demo/servers.ts';
 import { readCodeBlocks } from '../documentation/page-service.ts';
 import { needs } from '../fixtures/needs.ts';
 import { temporaryDirectory } from '../fixtures/real-world.ts';

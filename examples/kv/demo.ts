@@ -7,8 +7,8 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
-import { Load } from './load.ts';
-import { type Entry, findPorts, NAMES, retry, Servers } from './servers.ts';
+import { Load } from '../demo/load.ts';
+import { type Entry, findPorts, NAMES, retry, Servers } from '../demo/servers.ts';
 
 const USAGE = 'usage: npm run demo [-- --stay]   (--stay keeps the servers up at the end)';
 const FIRST_PORT = 7001;

@@ -13,7 +13,7 @@ import {
 } from '../../dev/processes/cluster/http-service.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { killChildren, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
-import { NAMES } from './servers.ts';
+import { NAMES } from '../demo/servers.ts';
 
 afterEach(killChildren);
 

@@ -1,6 +1,6 @@
 /** Runs the servers from an example or docs page as a {@link ProcessCluster}, for HTTP tests. */
 import process from 'node:process';
-import { findPorts } from '../../../examples/kv/servers.ts';
+import { findPorts } from '../../../examples/demo/servers.ts';
 import { ProcessCluster } from './process-cluster.ts';
 import { waitFor } from './wait.ts';
 
