@@ -2,18 +2,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Entry, NAMES, retry, type Servers } from './servers.ts';
 
 const WRITERS = 12;
-/** Records per request. */
-const BATCH = 100;
 const PAUSE_MS = 50;
 
 /** Writes records through all servers at the same time. */
 export class Load {
   readonly records: readonly Entry[];
   readonly #servers: Servers;
+  readonly #batchSize: number;
   #sent = 0;
   #written = 0;
 
-  constructor(servers: Servers, records: readonly Entry[]) {
+  constructor(servers: Servers, records: readonly Entry[], batchSize: number) {
+    this.#batchSize = batchSize;
     this.#servers = servers;
     this.records = records;
   }
@@ -36,7 +36,7 @@ export class Load {
   async #writeBatches(writer: number): Promise<void> {
     let server = writer;
     while (this.#sent < this.records.length) {
-      const batch = this.records.slice(this.#sent, this.#sent + BATCH);
+      const batch = this.records.slice(this.#sent, this.#sent + this.#batchSize);
       this.#sent += batch.length;
       // Retry a failed batch on the next server. This is safe because the writes are idempotent.
       await retry(() =>

@@ -4,7 +4,6 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 
 /** The names of the servers. */
 export const NAMES = ['node1', 'node2', 'node3'] as const;
@@ -48,13 +47,17 @@ export async function findPorts(first: number): Promise<number> {
   }
 }
 
+function hasExited(child: ChildProcess): boolean {
+  return child.exitCode !== null || child.signalCode !== null;
+}
+
 /** One record. */
 export type Entry = readonly [key: string, value: unknown];
 
-/** Manages the three server processes. */
-export class Servers {
-  readonly #port: number;
-  readonly #directory: string;
+/** Manages three server processes. A subclass knows their command line and their HTTP API. */
+export abstract class Servers {
+  readonly port: number;
+  readonly directory: string;
   readonly #processes = new Map<Name, ChildProcess>();
   #isClosed = false;
 
@@ -63,66 +66,49 @@ export class Servers {
    * @param directory the directory for data and logs
    */
   constructor(port: number, directory: string) {
-    this.#port = port;
-    this.#directory = directory;
+    this.port = port;
+    this.directory = directory;
   }
 
   /** Returns a server's HTTP URL, such as `http://127.0.0.1:8001`. */
   url(name: Name): string {
-    return `http://127.0.0.1:${this.#port + HTTP_PORT_OFFSET + NAMES.indexOf(name)}`;
+    return `http://127.0.0.1:${this.port + HTTP_PORT_OFFSET + NAMES.indexOf(name)}`;
   }
 
   /** Returns a server's Raft address, such as `127.0.0.1:7001`. */
   address(name: Name): string {
-    return `127.0.0.1:${this.#port + NAMES.indexOf(name)}`;
+    return `127.0.0.1:${this.port + NAMES.indexOf(name)}`;
   }
 
-  /** Starts a server and waits for it to catch up. */
-  async start(name: Name): Promise<void> {
-    if (this.#isClosed) return;
-    const logFile = join(this.#directory, `${name}.log`);
-    const log = openSync(logFile, 'a');
-    const program = fileURLToPath(new URL('./server.js', import.meta.url));
-    const args = [name, String(this.#port), this.#directory];
-    const child = fork(program, args, { stdio: ['ignore', log, log, 'ipc'] });
-    closeSync(log);
-    this.#processes.set(name, child);
-    const isReady = await Promise.race([
-      this.leader(name).then(() => true),
-      once(child, 'exit').then(() => false),
-    ]);
-    if (!isReady) throw new Error(`${name} failed to start:\n${readFileSync(logFile, 'utf8')}`);
-  }
+  /** Starts a server and waits until it is ready. */
+  abstract start(name: Name): Promise<void>;
 
   /** Waits until a server is ready and returns the leader it reports. */
-  leader(server: Name): Promise<Name> {
-    return retry(async () => {
-      const status = JSON.parse(await this.#request(server, '/status'));
-      const leader = NAMES.find((name) => name === status.leader);
-      if (leader === undefined) throw new Error(`${server} has no known leader`);
-      return leader;
-    });
-  }
+  abstract leader(server: Name): Promise<Name>;
 
   /** Writes records through a server. */
-  async write(name: Name, records: readonly Entry[]): Promise<void> {
-    const headers = { 'content-type': 'application/json' };
-    const body = JSON.stringify(Object.fromEntries(records));
-    await this.#request(name, '/kv', { method: 'POST', headers, body });
-  }
+  abstract write(name: Name, records: readonly Entry[]): Promise<void>;
 
   /** Reads all records from a server. */
-  async records(name: Name): Promise<Readonly<Record<string, unknown>>> {
-    return JSON.parse(await retry(() => this.#request(name, '/kv')));
+  abstract records(name: Name): Promise<ReadonlyMap<string, unknown>>;
+
+  /** Returns everything that a server has logged. */
+  log(name: Name): string {
+    return readFileSync(this.#logFile(name), 'utf8');
   }
 
-  /** Sends SIGKILL to a server and waits for it to exit. */
-  async kill(name: Name): Promise<void> {
+  /** Sends a signal to a server, and returns its exit code. */
+  kill(name: Name, signal: NodeJS.Signals = 'SIGKILL'): Promise<number | null> {
+    this.#processes.get(name)?.kill(signal);
+    return this.exited(name);
+  }
+
+  /** Waits for a server to exit, and returns its exit code, or null if a signal ended it. */
+  async exited(name: Name): Promise<number | null> {
     const child = this.#processes.get(name);
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const exited = once(child, 'exit');
-    child.kill('SIGKILL');
-    await exited;
+    if (child === undefined) return null;
+    if (!hasExited(child)) await once(child, 'exit');
+    return child.exitCode;
   }
 
   /** Kills all servers and prevents further starts. */
@@ -131,11 +117,34 @@ export class Servers {
     await Promise.all(NAMES.map((name) => this.kill(name)));
   }
 
+  /** Starts a server's process. */
+  protected fork(name: Name, program: URL, args: readonly string[]): void {
+    if (this.#isClosed) throw new Error('the servers were closed');
+    const log = openSync(this.#logFile(name), 'a');
+    this.#processes.set(
+      name,
+      fork(program, args, { execArgv: [], stdio: ['ignore', log, log, 'ipc'] }),
+    );
+    closeSync(log);
+  }
+
+  /** Waits until a request for `path` succeeds. Throws if the server exits first. */
+  protected async waitFor(name: Name, path: string): Promise<void> {
+    const child = this.#processes.get(name);
+    if (child === undefined) throw new Error(`${name} was never started`);
+    await retry(async () => hasExited(child) || (await this.request(name, path)));
+    if (hasExited(child)) throw new Error(`${name} failed to start:\n${this.log(name)}`);
+  }
+
   /** Throws unless the request succeeds. */
-  async #request(name: Name, path: string, init: RequestInit = {}): Promise<string> {
+  protected async request(name: Name, path: string, init: RequestInit = {}): Promise<string> {
     const response = await fetch(this.url(name) + path, init);
     const text = await response.text();
     if (!response.ok) throw new Error(`${name}: ${text}`);
     return text;
+  }
+
+  #logFile(name: Name): string {
+    return join(this.directory, `${name}.log`);
   }
 }

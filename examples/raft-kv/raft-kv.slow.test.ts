@@ -1,0 +1,116 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { runCLI } from '../demo/run.ts';
+import { findPorts, NAMES, type Name, retry } from '../demo/servers.ts';
+import { RaftServers } from './demo-servers.ts';
+
+const SERVER = new URL('../../dist/examples/raft-kv/server.js', import.meta.url);
+const directory = mkdtempSync(join(tmpdir(), 'quorate-raft-kv-'));
+const servers = new RaftServers(await findPorts(7501), directory, SERVER);
+
+async function send(name: Name, method: string, path: string, body: BodyInit | null = null) {
+  const response = await fetch(servers.url(name) + path, { method, body });
+  return { status: response.status, text: await response.text() };
+}
+
+/** Repeats a request that an election on a busy machine has interrupted. */
+function sendUntilDecided(...request: Parameters<typeof send>) {
+  return retry(async () => {
+    const response = await send(...request);
+    if (response.status === 503 || response.status === 504) throw new Error(response.text);
+    return response;
+  });
+}
+
+const allLogs = () => NAMES.map((name) => servers.log(name)).join('');
+
+beforeAll(() => servers.bootstrap());
+beforeEach(async () => {
+  for (const name of NAMES) await servers.ready(name);
+});
+afterAll(async () => {
+  await servers.close();
+  rmSync(directory, { recursive: true });
+});
+
+it.each([
+  ['__proto__', 'a\u2028b\n'],
+  ['ä/?#%'.repeat(30), ''],
+  ['largest', '\0'.repeat(2 ** 20)],
+])('writes, reads and deletes an awkward record through followers (%#)', async (key, text) => {
+  const path = `/kv/${encodeURIComponent(key)}`;
+  expect((await sendUntilDecided('node2', 'PUT', path, text)).status).toBe(200);
+  expect(await sendUntilDecided('node3', 'GET', path)).toEqual({ status: 200, text });
+  await sendUntilDecided('node3', 'DELETE', path);
+  expect((await sendUntilDecided('node2', 'GET', path)).status).toBe(404);
+});
+
+it('rejects bad input, even on the route for forwarded writes', async () => {
+  const { id } = await servers.status('node1');
+  for (const path of ['/kv', `/leader/apply?id=${id}`, '/join']) {
+    for (const body of [
+      '',
+      '{',
+      'null',
+      '[]',
+      '[1]',
+      '[["a",1]]',
+      '[["","a"]]',
+      '[["\\ud800",""]]',
+    ]) {
+      expect((await send('node1', 'POST', path, body)).status, `${path} ${body}`).toBe(400);
+    }
+  }
+  expect((await send('node1', 'PUT', '/kv/a', Uint8Array.of(0xff))).status).toBe(400);
+});
+
+it('rejects a forwarded write that was meant for another server', async () => {
+  const leader = await servers.leader('node1');
+  expect((await send(leader, 'POST', '/leader/apply?id=other', '[["a","b"]]')).status).toBe(503);
+});
+
+it.each([
+  ['is not joiner', { id: 'successor', clusterID: '', lastIndex: 0 }],
+  ['belongs to another cluster', { id: 'joiner', clusterID: 'other', lastIndex: 2 }],
+  ['has data of unknown origin', { id: 'joiner', clusterID: '', lastIndex: 1 }],
+])('evicts no member for a server that %s', async (reason, status) => {
+  const httpAddress = await freeAddress();
+  let raftAddress = '';
+  const joiner = createServer((_request, response) => {
+    response.end(JSON.stringify({ ...status, raftAddress }));
+  });
+  onTestFinished(() => void joiner.close());
+  const { hostname, port } = new URL(`http://${httpAddress}`);
+  await once(joiner.listen(Number(port), hostname), 'listening');
+  await retry(async () => {
+    raftAddress = servers.address((await servers.leader('node1')) === 'node2' ? 'node3' : 'node2');
+    const body = JSON.stringify({ id: 'joiner', httpAddress });
+    expect((await send('node2', 'POST', '/join', body)).text).toContain(reason);
+  });
+  expect(allLogs()).not.toContain('RemoveServer');
+});
+
+it('refuses to repeat init on a lost disk, and rejoins from a snapshot under a new ID', async () => {
+  const records = Array.from({ length: 300 }, (_, i) => [`key${i}`, `\u2028é${i}`] as const);
+  for (const record of records) await retry(() => servers.write('node1', [record]));
+  for (const name of ['node2', 'node3'] as const) await runCLI('snapshot', servers.address(name));
+  const { id } = await servers.status('node1');
+  await servers.loseDisk('node1');
+  await expect(servers.init('node1')).rejects.toThrow('already belongs to a cluster');
+  await servers.start('node1');
+  expect((await servers.status('node1')).id).not.toBe(id);
+  expect(await servers.records('node1')).toEqual(new Map(records));
+  expect(allLogs()).toContain(`command=RemoveServer server-id=${id}`);
+  expect(servers.log('node1')).toContain('Installed remote snapshot');
+});
+
+it('exits with 0 on SIGTERM, and refuses init while the other servers are down', async () => {
+  for (const name of NAMES) expect(await servers.kill(name, 'SIGTERM')).toBe(0);
+  await servers.loseDisk('node1');
+  await expect(servers.init('node1')).rejects.toThrow('cannot confirm that no cluster exists');
+});
