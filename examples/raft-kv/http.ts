@@ -18,6 +18,10 @@ export class HTTPError extends Error {
   }
 }
 
+export function messageOf(error: unknown): string {
+  return Object(error).message || String(error);
+}
+
 // Use only a share of a peer's 256 connections, and close idle ones long before the peer does.
 const agent = new Agent({ keepAlive: true, maxSockets: 32, timeout: 5000 });
 
@@ -50,6 +54,6 @@ export async function callPeer<Reply>(
     throw new HTTPError(response.statusCode, `${httpAddress}: ${reply.message}`);
   } catch (error) {
     if (error instanceof HTTPError) throw error;
-    throw new HTTPError(failureStatus, `${httpAddress}: ${error}`);
+    throw new HTTPError(failureStatus, `${httpAddress}: ${messageOf(error)}`);
   }
 }

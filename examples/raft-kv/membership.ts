@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RaftState, ServerSuffrage } from 'quorate';
 import type { Contact } from './fsm.ts';
-import { callPeer } from './http.ts';
+import { callPeer, messageOf } from './http.ts';
 import { currentLeader, type IndexReply, REQUEST_TIMEOUT_MS, type Service } from './service.ts';
 
 const JOIN_INTERVAL_MS = 250;
@@ -95,7 +95,7 @@ async function requestJoin(self: Contact, peers: readonly string[]): Promise<Joi
     try {
       return await callPeer(address, '/join', self, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
     } catch (error) {
-      failures.push(String(error));
+      failures.push(messageOf(error));
     }
   }
   throw new Error(failures.join('; '));
@@ -114,7 +114,7 @@ export async function joinCluster(service: Service, peers: readonly string[]): P
     try {
       if ((await requestJoin(self, peers)).isVoter) return true;
     } catch (error) {
-      reason = String(error);
+      reason = messageOf(error);
     }
     if (performance.now() - lastWarningMs >= JOIN_WARNING_INTERVAL_MS) {
       logger.warn({ reason }, 'waiting to join the cluster');
