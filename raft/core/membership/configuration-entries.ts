@@ -76,6 +76,7 @@ export function truncateLog(node: NodeState, from: number): void {
   if (configurations.latestIndex < from) return;
   configurations.latest = configurations.committed;
   configurations.latestIndex = configurations.committedIndex;
+  node.addresses.clear();
 }
 
 /** Deletes the whole log when it is inconsistent with a snapshot. */

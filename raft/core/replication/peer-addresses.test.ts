@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { newNode } from '../../../dev/fixtures/core.ts';
+import { truncateLog } from '../membership/configuration-entries.ts';
 import { PeerAddresses } from './peer-addresses.ts';
 
 const b = { id: 'b', address: 'host-b' };
@@ -28,4 +30,13 @@ it('discards discovered addresses when the configuration changes', () => {
   expect(addresses.of({ id: 'b', address: 'new-host' })).toBe('new-host');
   addresses.clear();
   expect(addresses.of(b)).toBe('host-b');
+});
+
+it('discards discovered addresses when the latest configuration is truncated', () => {
+  const node = newNode({ log: [1, 1] });
+  node.configurations.latestIndex = 2;
+  node.addresses.recordFailure(b);
+  node.addresses.recordSeenAt(b, 'host-c');
+  truncateLog(node, 2);
+  expect(node.addresses.of(b)).toBe('host-b');
 });

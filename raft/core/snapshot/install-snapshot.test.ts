@@ -99,6 +99,16 @@ describe('InstallSnapshot handler', () => {
     expect(node).toMatchObject({ snapshotIndex: 4, commitIndex: 4, lastApplied: 4 });
   });
 
+  it('forgets where a server was seen under the replaced configuration', () => {
+    const node = follower();
+    const removed = { id: 'c', address: 'c:1' };
+    node.addresses.recordSeenAt(removed, 'b:1');
+    node.addresses.recordFailure(removed);
+    install(node);
+    complete(node);
+    expect(node.addresses.of(removed)).toBe('c:1');
+  });
+
   it('respects `trailingLogs` when compacting', () => {
     const node = follower({ config: { trailingLogs: 10 } });
     install(node, { lastLogIndex: 4, lastLogTerm: 2 });

@@ -138,6 +138,7 @@ function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effe
   if (replacesLatest) {
     configurations.latest = configuration;
     configurations.latestIndex = configurationIndex;
+    node.addresses.clear();
   }
   if (keepsSuffix) {
     compactUpTo(node, index, out);
