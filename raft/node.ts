@@ -358,7 +358,8 @@ export interface RaftNode {
    *
    * Pending requests fail: with {@link ErrRaftShutdown}, or on a leader also with the errors of a
    * transfer or a step-down. Later requests fail with {@link ErrRaftShutdown}. Methods that only
-   * report the node's state, such as `getConfiguration()`, keep working.
+   * report the node's state keep working, such as `getConfiguration()`, or `waitForApplied()` for an
+   * entry that was already applied.
    *
    * @param options `{ transferLeadership: false }` stops a leader immediately. Otherwise the
    *   transfer takes at most one election timeout

@@ -1,5 +1,4 @@
 import { type Channel, ChannelClosedError } from '../../internal/channel.ts';
-import type { CodedError } from '../../internal/raft-error.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { ServerAddress, ServerID } from '../configuration.ts';
 import type { SharedRead } from './log.ts';
@@ -293,7 +292,7 @@ export interface AppendFuture {
    * awaitable, as returning it from an async function would then wait for the reply. Go:
    * `AppendFuture.Error`.
    */
-  error(): Promise<CodedError | null>;
+  error(): Promise<Error | null>;
   /** Returns the time at which the request was sent. Go: `AppendFuture.Start`. */
   start(): Date;
   /** Returns the request. Go: `AppendFuture.Request`. */
