@@ -19,7 +19,7 @@ import { findPorts, NAMES, type Name, retry } from '../demo/servers.ts';
 import { RaftServers } from './demo-servers.ts';
 
 const KEYS = ['a', 'b', 'c', '__proto__'];
-const OPERATIONS_BETWEEN_FAULTS = 400;
+const OPERATIONS_BETWEEN_FAULTS = 200;
 const PAUSE_MS = 50;
 
 /** Follows "Copying it" in README.md, and returns the server program. */
