@@ -4,8 +4,8 @@
 const TEST = '\\.test\\.(ts|mjs)$';
 const HELPERS = '^internal/';
 const CODEC = '^internal/codec/';
-const LIBRARY = '^(raft|transport|store|snapshot|observer)/';
-const ROOT_ENTRY_POINTS = '^(index|typed|worker|browser)\\.ts$';
+const LIBRARY = '^(raft|transport|store|snapshot|worker|observer)/';
+const ROOT_ENTRY_POINTS = '^(index|typed|browser)\\.ts$';
 const SHIPPED = [HELPERS, LIBRARY, ROOT_ENTRY_POINTS, '^(addons|testing)/'];
 const PACKAGES = '^node_modules/';
 
@@ -13,18 +13,18 @@ const PACKAGES = '^node_modules/';
 const RAFT_API = '(raft|access|internal|bootstrap|read-configuration|recover-cluster)\\.ts$';
 /** The types, errors and ports that all layers share. */
 const RAFT_BASE = `^raft/(?!core/|runtime/|${RAFT_API})`;
-const SNAPSHOT_THREAD = '^snapshot/worker/(thread-main|fsm-host)\\.ts$';
+const IN_WORKER_THREAD = '^worker/(thread-main|fsm-host)\\.ts$';
 
 /** Code that runs in browsers and in the simulator. */
 const PLATFORM_NEUTRAL = [
-  '^internal/(?!files/(node-file-system|go-stores|platform|watched-file)\\.ts$)',
+  '^internal/(?!worker-thread|files/(node-file-system|go-stores|platform|watched-file)\\.ts$)',
   '^(raft|testing/sim|testing/check)/',
   '^testing/(fake/fake-snapshot|kit/all-bytes)',
   '^transport/(?!(index|internal)\\.ts$|stream/|network/open-files)',
   '^transport/stream/(accept-queue|mux|peeked-connection|stream-layer)\\.ts$',
   '^store/(indexeddb/|wal/(?!index)|inmem-|log-cache)',
   '^store/(arguments|entry-codec|stable-keys|staged-commit-index|store-telemetry)',
-  '^snapshot/(?!index\\.ts$|sink-stream|worker/|file/new-file-snapshot-store)',
+  '^snapshot/(?!index\\.ts$|sink-stream|file/checksum-|file/new-file-snapshot-store)',
   '^observer/(?!(index|logger)\\.ts$)',
   '^addons/gossip/(core/|wire/(?!node-cipher)|messages|serf-|state-codec|tags)',
 ];
@@ -60,9 +60,10 @@ const layers = [
   layer('store', '^store/(?!indexeddb/)', [RAFT_BASE]),
   // A browser keeps its snapshots in the same database as its log.
   layer('indexeddb', '^store/indexeddb/', [RAFT_BASE, '^(store|snapshot)/']),
-  layer('snapshot', '^snapshot/(?!worker/(thread-main|fsm-host))', [RAFT_BASE]),
+  layer('snapshot', '^snapshot/', [RAFT_BASE]),
+  layer('worker', '^worker/(?!thread-main|fsm-host)', [RAFT_BASE, '^snapshot/']),
   // A worker thread drives its FSM with the same code as a node.
-  layer('snapshot-thread', SNAPSHOT_THREAD, [RAFT_BASE, '^raft/runtime/', '^snapshot/']),
+  layer('worker-thread', IN_WORKER_THREAD, [RAFT_BASE, '^raft/runtime/', '^(snapshot|worker)/']),
   layer('observer', '^observer/', [RAFT_BASE]),
   // browser.ts also stands in for quorate/gossip.
   layer('entry-points', ROOT_ENTRY_POINTS, [LIBRARY, '^addons/gossip/wire/errors\\.ts$']),
@@ -141,7 +142,7 @@ const packages = [
   forbid(
     'raft-needs-no-packages',
     // `#pino` resolves to a stub outside Node.js.
-    { path: '^(raft|internal)/', pathNot: ['^internal/log/pino/', CODEC] },
+    { path: '^(raft|internal)/', pathNot: ['^internal/(log/pino/|worker-thread)', CODEC] },
     { path: PACKAGES },
   ),
   forbid('codec-needs-only-msgpackr', { path: CODEC }, { path: '^node_modules/(?!msgpackr/)' }),

@@ -1,7 +1,7 @@
 import { editDistance } from './edit-distance.ts';
 import { RaftError, type RaftErrorCode } from './raft-error.ts';
 import { hasSecret, REDACTED } from './redact.ts';
-import { hasMethod } from './type-guards.ts';
+import { hasMethod, isError } from './type-guards.ts';
 
 /**
  * Describes a value for an error message: its type, and the value if that is short and does not
@@ -108,4 +108,14 @@ export function checkMethods(name: string, value: unknown, methods: readonly str
 export function checkStream(name: string, value: unknown): void {
   if (typeof value === 'object' && value !== null && Symbol.asyncIterator in value) return;
   throwInvalid(name, 'an AsyncIterable of Uint8Array', value);
+}
+
+/** Converts any thrown value to an Error. */
+export function asError(thrown: unknown): Error {
+  if (isError(thrown)) return thrown;
+  try {
+    return new Error(String(thrown));
+  } catch {
+    return new Error(describe(thrown)); // an object without `toString`
+  }
 }

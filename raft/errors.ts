@@ -1,4 +1,4 @@
-import { describe } from '../internal/checks.ts';
+import { asError } from '../internal/checks.ts';
 import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
 import { QUORATE } from '../internal/text.ts';
 import { isError } from '../internal/type-guards.ts';
@@ -124,15 +124,7 @@ export const NEW_ID_HINT =
   'A Raft node that lost its data needs a new ID; see ' +
   'docs/operations/disaster-recovery.md#give-a-raft-node-a-new-id';
 
-/** Converts any thrown value to an Error. */
-export function asError(thrown: unknown): Error {
-  if (isError(thrown)) return thrown;
-  try {
-    return new Error(String(thrown));
-  } catch {
-    return new Error(describe(thrown)); // an object without `toString`
-  }
-}
+export { asError };
 
 /**
  * Returns an error's `code`, or an empty string if it has none. A sentinel keeps its original code

@@ -65,9 +65,9 @@ const SECTIONS: readonly Section[] = [
     usage: 'Pass it to `newWALStore()`.',
   },
   {
-    title: 'Snapshot worker',
+    title: 'Worker threads',
     subpath: './worker',
-    type: 'SnapshotWorkerOptions',
+    type: 'WorkerThreadOptions',
     usage: 'Pass it to `withSnapshotWorker()` or `newWorkerFSM()`.',
   },
   {

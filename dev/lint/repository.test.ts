@@ -47,7 +47,8 @@ it('does not read the replica-only fields of NodeStatus in the library', () => {
   expect(fields).toContain('isReplica');
   const read = new RegExp(`\\.(${fields})\\b|(?<!\\$)[{,]\\s*(${fields})\\s*[,}]`);
   const library = paths.filter(
-    (path) => /^(raft|transport|store|snapshot|observer)\/.*\.ts$/.test(path) && !isTest(path),
+    (path) =>
+      /^(raft|transport|store|snapshot|worker|observer)\/.*\.ts$/.test(path) && !isTest(path),
   );
   expect(library.filter((path) => read.test(readText(path)))).toEqual([]);
 });

@@ -11,7 +11,7 @@ import { ROOT } from '../root.ts';
 const PROGRAM = `
   import { durableMap, startReplica } from 'quorate/replica';
   import { newFileSnapshotStore } from 'quorate/snapshot';
-  import { withSnapshotWorker } from 'quorate/snapshot/worker';
+  import { withSnapshotWorker } from 'quorate/worker';
   const place = { cluster: 'c', id: 'a', peers: { a: '127.0.0.1:1' }, listen: '127.0.0.1:0' };
   const fsm = 'data:text/javascript,export default () => ({ apply() {}, snapshot() {}, restore() {} })';
   const uses = [

@@ -22,10 +22,9 @@ import {
 } from 'quorate';
 import { durableMap, replicatedMap, startReplica } from 'quorate/replica';
 import { newFileSnapshotStore } from 'quorate/snapshot';
-import { withSnapshotWorker } from 'quorate/snapshot/worker';
 import { newWALStore } from 'quorate/store/wal';
 import { newInmemTransport } from 'quorate/transport';
-import { newWorkerFSM } from 'quorate/worker';
+import { newWorkerFSM, withSnapshotWorker } from 'quorate/worker';
 
 const COMMANDS = 100;
 

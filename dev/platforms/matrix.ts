@@ -92,7 +92,7 @@ export const PLATFORMS: readonly Platform[] = [
     name: 'ncc',
     install: npm('@vercel/ncc@0.45.0'),
     build: `${NCC} --external quorate --external quorate/replica --external quorate/transport \\
-      --external quorate/snapshot --external quorate/snapshot/worker \\
+      --external quorate/snapshot --external quorate/worker \\
       --external quorate/store/lmdb --external quorate/typed`,
     start: 'node dist/index.js',
     without: [{ build: NCC, start: 'node dist/index.js', advice: '--external for each' }],

@@ -16,10 +16,10 @@ import {
 } from 'quorate';
 import { durableMap, startReplica } from 'quorate/replica';
 import { newFileSnapshotStore } from 'quorate/snapshot';
-import { withSnapshotWorker } from 'quorate/snapshot/worker';
 import { newLMDBStore } from 'quorate/store/lmdb';
 import { newInmemTransport, newTLSStreamLayer } from 'quorate/transport';
 import { typedFSM } from 'quorate/typed';
+import { withSnapshotWorker } from 'quorate/worker';
 
 const TIMEOUT_MS = 60_000;
 

@@ -11,7 +11,7 @@ import type { FileWorkers } from './state-file.ts';
 /** Loads the worker thread code on first use. */
 const workers: FileWorkers = {
   async checksumOf(path) {
-    const { checksumInThread } = await import('../worker/thread.ts');
+    const { checksumInThread } = await import('./checksum-in-thread.ts');
     return checksumInThread(path);
   },
 };

@@ -11,10 +11,13 @@ export interface StateFile {
   readonly crc: Uint8Array;
 }
 
+/** The size and checksum of a snapshot's data. */
+export type FileSummary = Omit<StateFile, 'path'>;
+
 /** Operations on snapshot files in a worker thread. */
 export interface FileWorkers {
   /** Computes a file's size and CRC-64. Rejects if the read or the worker thread fails. */
-  checksumOf(path: string): Promise<Omit<StateFile, 'path'>>;
+  checksumOf(path: string): Promise<FileSummary>;
 }
 
 /** A snapshot sink whose file can be written directly by a worker thread. */

@@ -12,9 +12,9 @@ import {
 } from '../../../index.ts';
 import { BUILD_FAILED } from '../../../raft/runtime/snapshot/snapshot-loop.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
-import { withSnapshotWorker } from '../../../snapshot/worker/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
+import { withSnapshotWorker } from '../../../worker/index.ts';
 import newJSONCustomers, {
   customerEntry,
   type Entry,

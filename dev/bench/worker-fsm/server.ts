@@ -6,7 +6,7 @@ import { defaultConfig, newRaft, RaftState, type Server, silentLogger } from '..
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newTCPTransport } from '../../../transport/index.ts';
-import { newWorkerFSM } from '../../../worker.ts';
+import { newWorkerFSM } from '../../../worker/index.ts';
 import newState, { type Command } from './state.ts';
 
 const RSS_INTERVAL_MS = 20;

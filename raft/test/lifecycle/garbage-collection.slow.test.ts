@@ -2,10 +2,10 @@ import { expect, it } from 'vitest';
 import { areCollected } from '../../../dev/processes/peer/memory.ts';
 import { defaultConfig, type FSM, newRaft, silentLogger } from '../../../index.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
-import { withSnapshotWorker } from '../../../snapshot/worker/with-snapshot-worker.ts';
-import { newWorkerFSM } from '../../../snapshot/worker/worker-fsm.ts';
 import { newInmemStore } from '../../../store/inmem-store.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
+import { withSnapshotWorker } from '../../../worker/with-snapshot-worker.ts';
+import { newWorkerFSM } from '../../../worker/worker-fsm.ts';
 import { Configuration } from '../../configuration.ts';
 
 const MODULE = `data:text/javascript,export default () => ({

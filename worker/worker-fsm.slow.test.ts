@@ -7,23 +7,23 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { BroadcastChannel, type Worker } from 'node:worker_threads';
 import { beforeEach, describe, expect, expectTypeOf, it, onTestFinished } from 'vitest';
-import { startReplica } from '../../addons/replica/index.ts';
-import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
-import { backupMeta } from '../../dev/fixtures/runtime.ts';
-import { startSoleVoter } from '../../dev/fixtures/snapshot/sole-voter.ts';
-import { ROOT } from '../../dev/root.ts';
+import { startReplica } from '../addons/replica/index.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
+import { backupMeta } from '../dev/fixtures/runtime.ts';
+import { startSoleVoter } from '../dev/fixtures/snapshot/sole-voter.ts';
+import { ROOT } from '../dev/root.ts';
 import {
   type FSM,
   getConfiguration,
   newRaft,
   recoverCluster,
   type SnapshotStore,
-} from '../../index.ts';
-import { utf8 } from '../../internal/bytes.ts';
-import { type Clock, systemClock } from '../../internal/time/clock.ts';
-import { SHUTDOWN_TIMEOUT_MS } from '../../raft/runtime/node-runner.ts';
-import { typedFSM } from '../../typed.ts';
-import { newInmemSnapshotStore } from '../index.ts';
+} from '../index.ts';
+import { utf8 } from '../internal/bytes.ts';
+import { type Clock, systemClock } from '../internal/time/clock.ts';
+import { SHUTDOWN_TIMEOUT_MS } from '../raft/runtime/node-runner.ts';
+import { newInmemSnapshotStore } from '../snapshot/index.ts';
+import { typedFSM } from '../typed.ts';
 import { newWorkerFSM } from './worker-fsm.ts';
 
 /** Starts an FSM whose methods are the source text `methods`, in place of the default ones. */

@@ -5,8 +5,8 @@
  */
 import { types } from 'node:util';
 import { DefaultDeserializer, serialize } from 'node:v8';
-import { RaftError } from '../../internal/raft-error.ts';
-import { isError } from '../../internal/type-guards.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import { isError } from '../internal/type-guards.ts';
 
 /** A value that `postMessage` always accepts: a primitive, or the bytes of any other value. */
 export type EncodedValue = undefined | null | boolean | number | bigint | string | Uint8Array;

@@ -1,23 +1,18 @@
 import type { MessagePort } from 'node:worker_threads';
-import { rejectNextTurn } from '../../internal/time/next-turn.ts';
-import { assertString } from '../../internal/validators.ts';
-import { BatchApplyError } from '../../raft/apply-failure.ts';
-import { performStep, wrapError } from '../../raft/errors.ts';
-import {
-  type BatchingFSM,
-  type FSM,
-  type FSMSnapshot,
-  SHARES_ENTRIES,
-} from '../../raft/ports/fsm.ts';
-import { setFSMThread } from '../../raft/ports/fsm-thread.ts';
-import type { Log } from '../../raft/ports/log.ts';
-import type { RestoreReader } from '../../raft/ports/snapshot.ts';
-import { parseWorkerArguments, type SnapshotWorkerOptions } from './arguments.ts';
+import { rejectNextTurn } from '../internal/time/next-turn.ts';
+import { assertString } from '../internal/validators.ts';
+import { WorkerThread } from '../internal/worker-thread.ts';
+import { BatchApplyError } from '../raft/apply-failure.ts';
+import { performStep, wrapError } from '../raft/errors.ts';
+import { type BatchingFSM, type FSM, type FSMSnapshot, SHARES_ENTRIES } from '../raft/ports/fsm.ts';
+import { setFSMThread } from '../raft/ports/fsm-thread.ts';
+import type { Log } from '../raft/ports/log.ts';
+import type { RestoreReader } from '../raft/ports/snapshot.ts';
+import { parseWorkerArguments, type WorkerThreadOptions } from './arguments.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import { FSMConnection } from './fsm-connection.ts';
-import { type HostRequest, notCloneableError, packEntries } from './protocol.ts';
+import { type HostRequest, notCloneableError, packEntries, type ThreadTasks } from './protocol.ts';
 import { StreamServer, type Streams } from './stream-server.ts';
-import { WorkerThread } from './thread.ts';
 
 /**
  * The methods of `T` that {@link WorkerFSM.call} can invoke: all except those that the node calls.
@@ -233,11 +228,15 @@ class ForwardingFSM implements BatchingFSM {
 export async function newWorkerFSM<T = Record<string, (...parameters: unknown[]) => unknown>>(
   module: URL | string,
   argument?: unknown,
-  options: SnapshotWorkerOptions = {},
+  options: WorkerThreadOptions = {},
 ): Promise<WorkerFSM<T>> {
   const { source, maxHeapMiB } = parseWorkerArguments(module, argument, options);
   const thread = await performStep('ERR_FSM_WORKER', 'failed to start a worker thread', () =>
-    WorkerThread.start({ concurrentTasks: Number.MAX_SAFE_INTEGER, maxHeapMiB }),
+    WorkerThread.start<ThreadTasks>({
+      entry: '#worker-thread',
+      concurrentTasks: Number.MAX_SAFE_INTEGER,
+      maxHeapMiB,
+    }),
   );
   const connection = new FSMConnection(thread);
   try {

@@ -1,18 +1,15 @@
 /** The messages between the main thread and a worker thread. */
 import type { MessagePort } from 'node:worker_threads';
-import { assert } from '../../internal/assert.ts';
-import type { RaftError } from '../../internal/raft-error.ts';
-import { sharedTimestamp, Timestamp } from '../../internal/time/timestamp.ts';
-import { wrapError } from '../../raft/errors.ts';
-import { isLogType, type Log } from '../../raft/ports/log.ts';
-import type { RestoreReader, SnapshotMeta } from '../../raft/ports/snapshot.ts';
-import type { ReplayConfig } from '../../raft/ports/snapshot-builder.ts';
-import type { StateFile } from '../file/state-file.ts';
+import { assert } from '../internal/assert.ts';
+import type { RaftError } from '../internal/raft-error.ts';
+import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
+import { wrapError } from '../raft/errors.ts';
+import { isLogType, type Log } from '../raft/ports/log.ts';
+import type { RestoreReader, SnapshotMeta } from '../raft/ports/snapshot.ts';
+import type { ReplayConfig } from '../raft/ports/snapshot-builder.ts';
+import type { FileSummary, StateFile } from '../snapshot/file/state-file.ts';
 import type { EncodedValue } from './cloned-values.ts';
 import type { FSMModule } from './fsm-module.ts';
-
-/** The size and checksum of a snapshot's data. */
-export type FileSummary = Omit<StateFile, 'path'>;
 
 /**
  * Reports that the snapshot could not be written. It is returned instead of thrown, because an
@@ -24,7 +21,6 @@ interface OutputFailure {
 
 /** The functions that `thread-main.ts` exports to piscina. */
 export interface ThreadTasks {
-  checksum(path: string): Promise<FileSummary>;
   load(module: FSMModule): Promise<void>;
   build(task: BuildTask): Promise<FileSummary | OutputFailure>;
   releaseMemory(input: null): Promise<void>;

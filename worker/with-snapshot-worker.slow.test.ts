@@ -8,12 +8,12 @@ import { json } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
 import { BroadcastChannel, type Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { startReplica } from '../../addons/replica/index.ts';
-import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
-import { backupMeta } from '../../dev/fixtures/runtime.ts';
-import { UNVERIFIED } from '../../dev/fixtures/snapshot/test-builder.ts';
-import type { WorkerFSM } from '../../dev/fixtures/snapshot/worker-fsm.ts';
-import { ROOT } from '../../dev/root.ts';
+import { startReplica } from '../addons/replica/index.ts';
+import { CapturingLogger } from '../dev/fixtures/observer/capturing-logger.ts';
+import { backupMeta } from '../dev/fixtures/runtime.ts';
+import { UNVERIFIED } from '../dev/fixtures/snapshot/test-builder.ts';
+import type { WorkerFSM } from '../dev/fixtures/snapshot/worker-fsm.ts';
+import { ROOT } from '../dev/root.ts';
 import {
   Configuration,
   defaultConfig,
@@ -21,12 +21,12 @@ import {
   newRaft,
   type Raft,
   type SnapshotStore,
-} from '../../index.ts';
-import { snapshotBuilderOf } from '../../raft/ports/snapshot-builder.ts';
-import { newInmemStore } from '../../store/index.ts';
-import { newInmemTransport } from '../../transport/index.ts';
-import { typedFSM } from '../../typed.ts';
-import { newFileSnapshotStore, newInmemSnapshotStore } from '../index.ts';
+} from '../index.ts';
+import { snapshotBuilderOf } from '../raft/ports/snapshot-builder.ts';
+import { newFileSnapshotStore, newInmemSnapshotStore } from '../snapshot/index.ts';
+import { newInmemStore } from '../store/index.ts';
+import { newInmemTransport } from '../transport/index.ts';
+import { typedFSM } from '../typed.ts';
 import { withSnapshotWorker } from './index.ts';
 
 const MODULE = pathToFileURL(join(ROOT, 'dist/dev/fixtures/snapshot/worker-fsm.js'));

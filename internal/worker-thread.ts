@@ -2,9 +2,8 @@ import { createRequire } from 'node:module';
 import process from 'node:process';
 import type { Transferable } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
-import { newDeferred } from '../../internal/deferred.ts';
-import { asError } from '../../raft/errors.ts';
-import type { FileSummary, ThreadTasks } from './protocol.ts';
+import { asError } from './checks.ts';
+import { newDeferred } from './deferred.ts';
 
 /**
  * Keeps a thread that runs out of memory from aborting the whole process. Node gives such a thread
@@ -16,7 +15,12 @@ const YOUNG_GENERATION_MIB = 24;
 /** The placeholder failure, used until piscina reports a more specific cause. */
 const EXITED = new Error('the worker thread has exited');
 
+/** The functions that a thread's entry point exports. */
+type TaskFunctions<Tasks> = Record<keyof Tasks, (input: never) => Promise<unknown>>;
+
 interface ThreadOptions {
+  /** The thread's entry point, from `imports` in package.json. */
+  readonly entry: '#checksum-thread' | '#worker-thread';
   readonly concurrentTasks: number;
   readonly maxHeapMiB?: number | undefined;
 }
@@ -26,7 +30,7 @@ interface ThreadOptions {
  * module again, possibly after a deployment has changed it. piscina also raises an uncaught error
  * if it cannot start a replacement. An idle thread does not keep the process alive.
  */
-export class WorkerThread {
+export class WorkerThread<Tasks extends TaskFunctions<Tasks>> {
   readonly #pool: Piscina;
   #failure: Error | null = null;
   #terminated: Promise<void> | null = null;
@@ -48,13 +52,17 @@ export class WorkerThread {
   }
 
   /** Rejects if the runtime cannot create a thread. */
-  static async start({ concurrentTasks, maxHeapMiB }: ThreadOptions): Promise<WorkerThread> {
+  static async start<Tasks extends TaskFunctions<Tasks>>({
+    entry,
+    concurrentTasks,
+    maxHeapMiB,
+  }: ThreadOptions): Promise<WorkerThread<Tasks>> {
     // Import lazily. In a bundle, a static import would fail before `assertNotBundled` could report
     // a clear error.
     const { Piscina } = await import('piscina');
     const hasInputType = process.execArgv.some((flag) => flag.startsWith('--input-type'));
     const pool = new Piscina({
-      filename: createRequire(import.meta.url).resolve('#snapshot-thread'),
+      filename: createRequire(import.meta.url).resolve(entry),
       minThreads: 1,
       maxThreads: 1,
       concurrentTasksPerWorker: concurrentTasks,
@@ -77,12 +85,12 @@ export class WorkerThread {
     return this.#failure;
   }
 
-  /** Calls a function of `thread-main.ts`. Rejects if the function throws or the thread stops. */
-  run<Name extends keyof ThreadTasks>(
+  /** Calls a function of the entry point. Rejects if the function throws or the thread stops. */
+  run<Name extends keyof Tasks & string>(
     name: Name,
-    input: Parameters<ThreadTasks[Name]>[0],
+    input: Parameters<Tasks[Name]>[0],
     transferList: Transferable[] = [],
-  ): Promise<Awaited<ReturnType<ThreadTasks[Name]>>> {
+  ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
     if (this.#failure !== null) return Promise.reject(this.#failure);
     return this.#pool.run(input, { name, transferList }).catch((error: unknown) => {
       if (this.#failure === EXITED) this.#failure = asError(error);
@@ -97,29 +105,5 @@ export class WorkerThread {
       .destroy()
       .then(() => this.#stopped.resolve(this.#failure ?? reason));
     return this.#terminated;
-  }
-}
-
-/** The thread that verifies snapshot files. It exists only while checksums are being computed. */
-let checksumThread: Promise<WorkerThread> | null = null;
-let runningChecksums = 0;
-
-/**
- * Computes a file's CRC-64 off the main thread. Concurrent calls are interleaved rather than queued,
- * and builds have their own threads, so one Raft group never waits for another's snapshot.
- */
-export async function checksumInThread(path: string): Promise<FileSummary> {
-  checksumThread ??= WorkerThread.start({ concurrentTasks: Number.MAX_SAFE_INTEGER });
-  runningChecksums += 1;
-  let thread: WorkerThread | undefined;
-  try {
-    thread = await checksumThread;
-    return await thread.run('checksum', path);
-  } finally {
-    runningChecksums -= 1;
-    if (runningChecksums === 0) {
-      checksumThread = null;
-      await thread?.terminate();
-    }
   }
 }

@@ -1,18 +1,18 @@
-/** The entry point of all worker threads. piscina calls the exported functions by name. */
+/** The entry point of an FSM's worker thread. piscina calls the exported functions by name. */
 import { getPriority, setPriority } from 'node:os';
 import { platform } from 'node:process';
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import { assert } from '../../internal/assert.ts';
-import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
-import { asError, codeOf } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/ports/fsm.ts';
-import { SnapshotStoreError } from '../../raft/ports/snapshot-store-error.ts';
-import { rebuildSnapshot } from '../../raft/runtime/fsm/rebuild-snapshot.ts';
-import { MemorySink, persistFSM } from '../../raft/runtime/snapshot/persist.ts';
-import type { RestorableSnapshot } from '../../raft/runtime/snapshot/restore-fsm.ts';
-import { checksumOf, FileSnapshotReader } from '../file/file-snapshot-reader.ts';
-import type { StateFile } from '../file/state-file.ts';
+import { assert } from '../internal/assert.ts';
+import { nodeFileSystem } from '../internal/files/node-file-system.ts';
+import { asError, codeOf } from '../raft/errors.ts';
+import type { FSM } from '../raft/ports/fsm.ts';
+import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
+import { rebuildSnapshot } from '../raft/runtime/fsm/rebuild-snapshot.ts';
+import { MemorySink, persistFSM } from '../raft/runtime/snapshot/persist.ts';
+import type { RestorableSnapshot } from '../raft/runtime/snapshot/restore-fsm.ts';
+import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
+import type { StateFile } from '../snapshot/file/state-file.ts';
 import { encodeValue } from './cloned-values.ts';
 import { FSMHost } from './fsm-host.ts';
 import { importFactory } from './fsm-module.ts';
@@ -40,15 +40,6 @@ export const host: ThreadTasks['host'] = async (request) => {
     return { results: [typeof fsm.checkRestore === 'function'] };
   } catch (thrown) {
     return { error: encodeValue(asError(thrown)) };
-  }
-};
-
-export const checksum: ThreadTasks['checksum'] = async (path) => {
-  const file = await nodeFileSystem.open(path);
-  try {
-    return { sizeBytes: await file.size(), crc: await checksumOf(file) };
-  } finally {
-    await file.close();
   }
 };
 

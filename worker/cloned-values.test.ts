@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RaftError } from '../../internal/raft-error.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { decodeValue, encodeValue } from './cloned-values.ts';
 
 const clone = (value: unknown) => Object(decodeValue(encodeValue(value)));

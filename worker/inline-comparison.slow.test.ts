@@ -3,20 +3,20 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { backupMeta } from '../../dev/fixtures/runtime.ts';
+import { backupMeta } from '../dev/fixtures/runtime.ts';
 import {
   HARMLESS_COMMANDS,
   RecordingFSM,
   type RecordingOptions,
-} from '../../dev/fixtures/snapshot/recording-fsm.ts';
-import { startSoleVoter } from '../../dev/fixtures/snapshot/sole-voter.ts';
-import { seeds } from '../../dev/fixtures/tier.ts';
-import { ROOT } from '../../dev/root.ts';
-import type { FSM, Raft } from '../../index.ts';
-import { utf8 } from '../../internal/bytes.ts';
-import { randomInteger, seededRandom } from '../../internal/random.ts';
-import { isError } from '../../internal/type-guards.ts';
-import { codeOf } from '../../raft/errors.ts';
+} from '../dev/fixtures/snapshot/recording-fsm.ts';
+import { startSoleVoter } from '../dev/fixtures/snapshot/sole-voter.ts';
+import { seeds } from '../dev/fixtures/tier.ts';
+import { ROOT } from '../dev/root.ts';
+import type { FSM, Raft } from '../index.ts';
+import { utf8 } from '../internal/bytes.ts';
+import { randomInteger, seededRandom } from '../internal/random.ts';
+import { isError } from '../internal/type-guards.ts';
+import { codeOf } from '../raft/errors.ts';
 import { newWorkerFSM } from './worker-fsm.ts';
 
 const MODULE = join(ROOT, 'dist/dev/fixtures/snapshot/recording-fsm.js');

@@ -1,8 +1,8 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { asError } from '../../raft/errors.ts';
-import type { Log } from '../../raft/ports/log.ts';
-import type { SnapshotSink } from '../../raft/ports/snapshot.ts';
-import { CHUNK_BYTES } from '../file/file-snapshot-reader.ts';
+import { asError } from '../raft/errors.ts';
+import type { Log } from '../raft/ports/log.ts';
+import type { SnapshotSink } from '../raft/ports/snapshot.ts';
+import { CHUNK_BYTES } from '../snapshot/file/file-snapshot-reader.ts';
 import { encodeValue } from './cloned-values.ts';
 import { packEntries, type StreamRequest, type StreamResponse } from './protocol.ts';
 

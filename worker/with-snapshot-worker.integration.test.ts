@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { silentLogger } from '../../internal/log/logger.ts';
-import { Configuration } from '../../raft/configuration.ts';
-import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
-import { newFileSnapshotStore } from '../file/new-file-snapshot-store.ts';
+import { silentLogger } from '../internal/log/logger.ts';
+import { Configuration } from '../raft/configuration.ts';
+import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
+import { addressTransport } from '../testing/conformance/snapshot-store.ts';
 import { withSnapshotWorker } from './with-snapshot-worker.ts';
 
 // Node throws like this if threads are forbidden (--permission) or exhausted (ulimit -u).

@@ -1,17 +1,17 @@
 /** The parameters that `withSnapshotWorker` and `newWorkerFSM` share. */
 import { isAbsolute } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { assertOptions, describe, throwInvalid } from '../../internal/checks.ts';
-import { assertNotBundled } from '../../internal/files/platform.ts';
-import { isPlainObject } from '../../internal/type-guards.ts';
-import { integerInRange, optional } from '../../internal/validators.ts';
-import { wrapError } from '../../raft/errors.ts';
+import { assertOptions, describe, throwInvalid } from '../internal/checks.ts';
+import { assertNotBundled } from '../internal/files/platform.ts';
+import { isPlainObject } from '../internal/type-guards.ts';
+import { integerInRange, optional } from '../internal/validators.ts';
+import { wrapError } from '../raft/errors.ts';
 import type { FSMModule } from './fsm-module.ts';
 
 const MIN_HEAP_MIB = 16;
 
 /** Options for the thread that `withSnapshotWorker` or `newWorkerFSM` starts. */
-export interface SnapshotWorkerOptions {
+export interface WorkerThreadOptions {
   /**
    * The thread's heap limit in MiB, 16 or more. A thread that exceeds it is terminated. With
    * `withSnapshotWorker`, the node then takes its snapshots on the main thread until it restarts.

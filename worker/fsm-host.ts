@@ -1,14 +1,14 @@
 /** The worker thread's side of `newWorkerFSM`: makes all calls to the application's FSM. */
 import { setImmediate } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
-import { assert } from '../../internal/assert.ts';
-import { invalidArgument } from '../../internal/checks.ts';
-import { isPromiseLike } from '../../internal/deferred.ts';
-import { fillYoungHeap } from '../../internal/gc.ts';
-import { RaftError } from '../../internal/raft-error.ts';
-import { hasMethod } from '../../internal/type-guards.ts';
-import { decodeConfiguration } from '../../raft/configuration-codec.ts';
-import { asError, throwIfError } from '../../raft/errors.ts';
+import { assert } from '../internal/assert.ts';
+import { invalidArgument } from '../internal/checks.ts';
+import { isPromiseLike } from '../internal/deferred.ts';
+import { fillYoungHeap } from '../internal/gc.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import { hasMethod } from '../internal/type-guards.ts';
+import { decodeConfiguration } from '../raft/configuration-codec.ts';
+import { asError, throwIfError } from '../raft/errors.ts';
 import {
   checkResponses,
   checkSnapshot,
@@ -17,10 +17,10 @@ import {
   isBatchingFSM,
   isCheckingFSM,
   isConfigurationStore,
-} from '../../raft/ports/fsm.ts';
-import { copyLog, type Log, LogType } from '../../raft/ports/log.ts';
-import type { CountingReader, RestoreReader, SnapshotSink } from '../../raft/ports/snapshot.ts';
-import { persistInto } from '../../raft/runtime/snapshot/persist.ts';
+} from '../raft/ports/fsm.ts';
+import { copyLog, type Log, LogType } from '../raft/ports/log.ts';
+import type { CountingReader, RestoreReader, SnapshotSink } from '../raft/ports/snapshot.ts';
+import { persistInto } from '../raft/runtime/snapshot/persist.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import {
   type HostRequest,

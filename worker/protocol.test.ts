@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { Timestamp, ZERO_TIME } from '../../internal/time/timestamp.ts';
-import { copyLog, type Log, LogType } from '../../raft/ports/log.ts';
+import { Timestamp, ZERO_TIME } from '../internal/time/timestamp.ts';
+import { copyLog, type Log, LogType } from '../raft/ports/log.ts';
 import { packEntries, unpackEntries } from './protocol.ts';
 
 it('preserves every FSM-visible entry field when packing and unpacking', () => {

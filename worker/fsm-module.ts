@@ -1,8 +1,8 @@
-import { describe, invalidArgument } from '../../internal/checks.ts';
-import { checkComponents } from '../../raft/arguments.ts';
-import { asError } from '../../raft/errors.ts';
-import { isDurableStorage } from '../../raft/ports/durable-fsm.ts';
-import type { FSM } from '../../raft/ports/fsm.ts';
+import { describe, invalidArgument } from '../internal/checks.ts';
+import { checkComponents } from '../raft/arguments.ts';
+import { asError } from '../raft/errors.ts';
+import { isDurableStorage } from '../raft/ports/durable-fsm.ts';
+import type { FSM } from '../raft/ports/fsm.ts';
 
 /** Everything needed to create an FSM, in any thread. */
 export interface FSMModule {

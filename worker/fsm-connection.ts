@@ -1,28 +1,28 @@
 import type { Transferable } from 'node:worker_threads';
-import { invalidArgument } from '../../internal/checks.ts';
-import { RaftError } from '../../internal/raft-error.ts';
-import { BatchApplyError } from '../../raft/apply-failure.ts';
-import { asError, hasCode, wrapError } from '../../raft/errors.ts';
-import type { FSMThread } from '../../raft/ports/fsm-thread.ts';
+import { invalidArgument } from '../internal/checks.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import type { WorkerThread } from '../internal/worker-thread.ts';
+import { BatchApplyError } from '../raft/apply-failure.ts';
+import { asError, hasCode, wrapError } from '../raft/errors.ts';
+import type { FSMThread } from '../raft/ports/fsm-thread.ts';
 import { decodeValue, type EncodedValue } from './cloned-values.ts';
 import type { FSMModule } from './fsm-module.ts';
 import { PrintedOutput } from './printed-output.ts';
-import type { HostRequest } from './protocol.ts';
-import type { WorkerThread } from './thread.ts';
+import type { HostRequest, ThreadTasks } from './protocol.ts';
 
 const ONE_NODE = 'call newWorkerFSM() once for each newRaft()';
 const CLOSED = `the worker FSM is closed, by close() or by the shutdown of its node; ${ONE_NODE}`;
 
 /** The main thread's connection to an `FSMHost`: sends its requests, and tracks its lifetime. */
 export class FSMConnection implements FSMThread {
-  readonly #thread: WorkerThread;
+  readonly #thread: WorkerThread<ThreadTasks>;
   readonly #output = new PrintedOutput();
   #isClaimed = false;
   #failure: Error | null = null;
   #listener: ((error: Error) => void) | null = null;
   #closed: Promise<void> | null = null;
 
-  constructor(thread: WorkerThread) {
+  constructor(thread: WorkerThread<ThreadTasks>) {
     this.#thread = thread;
     void thread.stopped.then((cause) => {
       this.#output.close();

@@ -1,19 +1,19 @@
-import { onAbort } from '../../internal/abort.ts';
-import type { FSM } from '../../raft/ports/fsm.ts';
-import type { SnapshotBuild, SnapshotBuilder } from '../../raft/ports/snapshot-builder.ts';
-import { SnapshotStoreError } from '../../raft/ports/snapshot-store-error.ts';
-import { FileSnapshotReader } from '../file/file-snapshot-reader.ts';
-import { isWorkerSnapshotSink } from '../file/state-file.ts';
-import type { BuildTask, FileSummary } from './protocol.ts';
+import { onAbort } from '../internal/abort.ts';
+import type { WorkerThread } from '../internal/worker-thread.ts';
+import type { FSM } from '../raft/ports/fsm.ts';
+import type { SnapshotBuild, SnapshotBuilder } from '../raft/ports/snapshot-builder.ts';
+import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
+import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
+import { type FileSummary, isWorkerSnapshotSink } from '../snapshot/file/state-file.ts';
+import type { BuildTask, ThreadTasks } from './protocol.ts';
 import { StreamServer } from './stream-server.ts';
-import type { WorkerThread } from './thread.ts';
 
 /** The methods that determine what a snapshot contains. */
 export const FSM_METHODS = ['apply', 'applyBatch', 'storeConfiguration', 'snapshot', 'restore'];
 
 /** The main thread's side of a snapshot worker: starts builds and serves their requests. */
 export class WorkerBuilder implements SnapshotBuilder {
-  readonly #thread: WorkerThread;
+  readonly #thread: WorkerThread<ThreadTasks>;
   readonly #fsm: FSM;
   readonly #originalMethods: ReadonlyMap<string, unknown>;
   #replacedMethod: Error | null = null;
@@ -22,7 +22,7 @@ export class WorkerBuilder implements SnapshotBuilder {
    * @param thread has already loaded the FSM module
    * @param fsm the live FSM, before the application has had access to it
    */
-  constructor(thread: WorkerThread, fsm: FSM) {
+  constructor(thread: WorkerThread<ThreadTasks>, fsm: FSM) {
     this.#thread = thread;
     this.#fsm = fsm;
     this.#originalMethods = new Map(FSM_METHODS.map((name) => [name, Reflect.get(fsm, name)]));

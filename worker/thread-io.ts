@@ -2,20 +2,16 @@
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
-import { Crc64 } from '../../internal/checksum/crc64.ts';
-import { type Deferred, newDeferred } from '../../internal/deferred.ts';
-import { RaftError } from '../../internal/raft-error.ts';
-import { assertBytes } from '../../internal/validators.ts';
-import { ErrRaftShutdown, hasCode } from '../../raft/errors.ts';
-import type { Log } from '../../raft/ports/log.ts';
-import { CHUNK_BYTES } from '../file/file-snapshot-reader.ts';
+import { Crc64 } from '../internal/checksum/crc64.ts';
+import { type Deferred, newDeferred } from '../internal/deferred.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import { assertBytes } from '../internal/validators.ts';
+import { ErrRaftShutdown, hasCode } from '../raft/errors.ts';
+import type { Log } from '../raft/ports/log.ts';
+import { CHUNK_BYTES } from '../snapshot/file/file-snapshot-reader.ts';
+import type { FileSummary } from '../snapshot/file/state-file.ts';
 import { decodeValue } from './cloned-values.ts';
-import {
-  type FileSummary,
-  type StreamRequest,
-  type StreamResponse,
-  unpackEntries,
-} from './protocol.ts';
+import { type StreamRequest, type StreamResponse, unpackEntries } from './protocol.ts';
 
 /** Reads and writes the streams of a `StreamServer` on the main thread. */
 export class StreamClient {

@@ -1,16 +1,19 @@
 import { types } from 'node:util';
-import { forwardTo } from '../../internal/forward-to.ts';
-import { performStep, wrapError } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/ports/fsm.ts';
-import { setSnapshotBuilder } from '../../raft/ports/snapshot-builder.ts';
-import { watchSnapshotCalls } from '../../raft/ports/unisolated-snapshots.ts';
-import { parseWorkerArguments, type SnapshotWorkerOptions } from './arguments.ts';
+import { forwardTo } from '../internal/forward-to.ts';
+import { WorkerThread } from '../internal/worker-thread.ts';
+import { performStep, wrapError } from '../raft/errors.ts';
+import type { FSM } from '../raft/ports/fsm.ts';
+import { setSnapshotBuilder } from '../raft/ports/snapshot-builder.ts';
+import { watchSnapshotCalls } from '../raft/ports/unisolated-snapshots.ts';
+import { parseWorkerArguments, type WorkerThreadOptions } from './arguments.ts';
 import { importFactory } from './fsm-module.ts';
-import { WorkerThread } from './thread.ts';
+import type { ThreadTasks } from './protocol.ts';
 import { FSM_METHODS, WorkerBuilder } from './worker-builder.ts';
 
 /** Terminates the thread of an FSM that no node shuts down, for example because `newRaft` failed. */
-const unusedThreads = new FinalizationRegistry<WorkerThread>((thread) => void thread.terminate());
+const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
+  (thread) => void thread.terminate(),
+);
 
 /**
  * Creates an FSM whose snapshots are built in a worker thread. Pass the result directly to
@@ -50,7 +53,7 @@ const unusedThreads = new FinalizationRegistry<WorkerThread>((thread) => void th
 export async function withSnapshotWorker<T extends FSM = FSM>(
   module: URL | string,
   argument?: unknown,
-  options: SnapshotWorkerOptions = {},
+  options: WorkerThreadOptions = {},
 ): Promise<T> {
   const { source, maxHeapMiB } = parseWorkerArguments(module, argument, options);
   const failure = `failed to create an FSM from ${source.url}`;
@@ -61,7 +64,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
     return live;
   });
   const thread = await performStep('ERR_SNAPSHOT_WORKER', 'failed to start a worker thread', () =>
-    WorkerThread.start({ concurrentTasks: 1, maxHeapMiB }),
+    WorkerThread.start<ThreadTasks>({ entry: '#worker-thread', concurrentTasks: 1, maxHeapMiB }),
   );
   try {
     await thread.run('load', source);

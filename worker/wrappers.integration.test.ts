@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
-import { defaultConfig, type FSM, type FSMSnapshot, type Log, newRaft } from '../../index.ts';
-import { newInmemStore } from '../../store/index.ts';
-import { newInmemTransport } from '../../transport/index.ts';
-import { newInmemSnapshotStore } from '../index.ts';
+import { CapturingLogger } from '../dev/fixtures/observer/capturing-logger.ts';
+import { defaultConfig, type FSM, type FSMSnapshot, type Log, newRaft } from '../index.ts';
+import { newInmemSnapshotStore } from '../snapshot/index.ts';
+import { newInmemStore } from '../store/index.ts';
+import { newInmemTransport } from '../transport/index.ts';
 import { withSnapshotWorker } from './index.ts';
 
 const FALLBACK = 'snapshot worker failed, falling back to a snapshot on the main thread';

@@ -8,10 +8,10 @@
  * @packageDocumentation
  */
 
-export type { SnapshotWorkerOptions } from './snapshot/worker/arguments.ts';
-export { withSnapshotWorker } from './snapshot/worker/with-snapshot-worker.ts';
+export type { WorkerThreadOptions } from './arguments.ts';
+export { withSnapshotWorker } from './with-snapshot-worker.ts';
 export {
   type CallableMethods,
   newWorkerFSM,
   type WorkerFSM,
-} from './snapshot/worker/worker-fsm.ts';
+} from './worker-fsm.ts';
