@@ -13,7 +13,7 @@ const PACKAGES = '^node_modules/';
 const RAFT_API = '(raft|access|internal|bootstrap|read-configuration|recover-cluster)\\.ts$';
 /** The types, errors and ports that all layers share. */
 const RAFT_BASE = `^raft/(?!core/|runtime/|${RAFT_API})`;
-const IN_WORKER_THREAD = '^worker/(thread-main|fsm-host)\\.ts$';
+const IN_WORKER_THREAD = '^worker/(thread-main|fsm-server)\\.ts$';
 
 /** Code that runs in browsers and in the simulator. */
 const PLATFORM_NEUTRAL = [
@@ -25,6 +25,7 @@ const PLATFORM_NEUTRAL = [
   '^store/(indexeddb/|wal/(?!index)|inmem-|log-cache)',
   '^store/(arguments|entry-codec|stable-keys|staged-commit-index|store-telemetry)',
   '^snapshot/(?!index\\.ts$|sink-stream|file/checksum-|file/new-file-snapshot-store)',
+  '^worker/(hosted-fsm|turn-queue)\\.ts$',
   '^observer/(?!(index|logger)\\.ts$)',
   '^addons/gossip/(core/|wire/(?!node-cipher)|messages|serf-|state-codec|tags)',
 ];
@@ -61,7 +62,7 @@ const layers = [
   // A browser keeps its snapshots in the same database as its log.
   layer('indexeddb', '^store/indexeddb/', [RAFT_BASE, '^(store|snapshot)/']),
   layer('snapshot', '^snapshot/', [RAFT_BASE]),
-  layer('worker', '^worker/(?!thread-main|fsm-host)', [RAFT_BASE, '^snapshot/']),
+  layer('worker', '^worker/(?!thread-main|fsm-server)', [RAFT_BASE, '^snapshot/']),
   // A worker thread drives its FSM with the same code as a node.
   layer('worker-thread', IN_WORKER_THREAD, [RAFT_BASE, '^raft/runtime/', '^(snapshot|worker)/']),
   layer('observer', '^observer/', [RAFT_BASE]),

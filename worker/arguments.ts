@@ -1,6 +1,7 @@
-/** The parameters that `withSnapshotWorker` and `newWorkerFSM` share. */
+/** The parameters of `withSnapshotWorker` and `newWorkerFSM`. */
 import { isAbsolute } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type { Transferable } from 'node:worker_threads';
 import { assertOptions, describe, throwInvalid } from '../internal/checks.ts';
 import { assertNotBundled } from '../internal/files/platform.ts';
 import { isPlainObject } from '../internal/type-guards.ts';
@@ -9,6 +10,7 @@ import { wrapError } from '../raft/errors.ts';
 import type { FSMModule } from './fsm-module.ts';
 
 const MIN_HEAP_MIB = 16;
+const assertHeapLimit = optional(integerInRange(MIN_HEAP_MIB));
 
 /** Options for the thread that `withSnapshotWorker` or `newWorkerFSM` starts. */
 export interface WorkerThreadOptions {
@@ -22,17 +24,66 @@ export interface WorkerThreadOptions {
   readonly maxHeapMiB?: number;
 }
 
+/**
+ * Options for `newWorkerFSM`.
+ *
+ * @experimental
+ */
+export interface WorkerFSMOptions extends WorkerThreadOptions {
+  /**
+   * The objects in the factory's argument that move to the thread instead of being copied, as with
+   * `structuredClone`. Every `MessagePort` must be listed. The caller can no longer use these
+   * objects, even if `newWorkerFSM` fails. Default: none.
+   */
+  readonly transfer?: readonly object[];
+}
+
+/** A copy of a factory's argument, and the objects in it that must be transferred. */
+export interface ClonedArgument {
+  readonly argument: unknown;
+  readonly transfer: readonly Transferable[];
+}
+
 /** Throws `ERR_INVALID_ARGUMENT` for an invalid parameter, or `ERR_UNSUPPORTED_PLATFORM`. */
-export function parseWorkerArguments(
+export function parseSnapshotWorkerArguments(
   module: unknown,
   argument: unknown,
   options: unknown,
 ): { readonly source: FSMModule; readonly maxHeapMiB: number | undefined } {
   const source = { url: moduleURL(module), argumentJSON: toLosslessJSON(argument) };
   const given = assertOptions('options', options, ['maxHeapMiB']);
-  const maxHeapMiB = optional(integerInRange(MIN_HEAP_MIB))('maxHeapMiB', given.maxHeapMiB);
+  const maxHeapMiB = assertHeapLimit('maxHeapMiB', given.maxHeapMiB);
   assertNotBundled();
   return { source, maxHeapMiB };
+}
+
+/** Throws like {@link parseSnapshotWorkerArguments}. */
+export function parseWorkerFSMArguments(
+  module: unknown,
+  argument: unknown,
+  options: unknown,
+): {
+  readonly url: string;
+  readonly cloned: ClonedArgument;
+  readonly maxHeapMiB: number | undefined;
+} {
+  const url = moduleURL(module);
+  const given = assertOptions('options', options, ['maxHeapMiB', 'transfer']);
+  const maxHeapMiB = assertHeapLimit('maxHeapMiB', given.maxHeapMiB);
+  assertNotBundled();
+  return { url, cloned: cloneArgument(argument, given.transfer ?? []), maxHeapMiB };
+}
+
+/** Clones the argument before the thread starts, so that later changes to it have no effect. */
+function cloneArgument(argument: unknown, transfer: unknown): ClonedArgument {
+  if (!Array.isArray(transfer)) return throwInvalid('transfer', 'an array', transfer);
+  try {
+    return structuredClone({ argument, transfer }, { transfer });
+  } catch (error) {
+    const text =
+      'the factory argument must be cloneable, with each MessagePort in options.transfer';
+    throw wrapError('ERR_INVALID_ARGUMENT', text, error);
+  }
 }
 
 function moduleURL(module: unknown): string {

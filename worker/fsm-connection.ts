@@ -5,27 +5,35 @@ import type { WorkerThread } from '../internal/worker-thread.ts';
 import { BatchApplyError } from '../raft/apply-failure.ts';
 import { asError, hasCode, wrapError } from '../raft/errors.ts';
 import type { FSMThread } from '../raft/ports/fsm-thread.ts';
+import type { ClonedArgument } from './arguments.ts';
 import { decodeValue, type EncodedValue } from './cloned-values.ts';
-import type { FSMModule } from './fsm-module.ts';
-import { PrintedOutput } from './printed-output.ts';
 import type { HostRequest, ThreadTasks } from './protocol.ts';
+import { ThreadEvents } from './thread-events.ts';
+
+/**
+ * How long a thread may keep running after an uncaught error, so that its FSM can close. The error
+ * may have left a method waiting forever, even before a node has started.
+ */
+const CRASH_GRACE_MS = 10_000;
 
 const ONE_NODE = 'call newWorkerFSM() once for each newRaft()';
 const CLOSED = `the worker FSM is closed, by close() or by the shutdown of its node; ${ONE_NODE}`;
 
-/** The main thread's connection to an `FSMHost`: sends its requests, and tracks its lifetime. */
+/** The main thread's connection to an `FSMServer`: sends its requests, and tracks its lifetime. */
 export class FSMConnection implements FSMThread {
   readonly #thread: WorkerThread<ThreadTasks>;
-  readonly #output = new PrintedOutput();
+  readonly #events = new ThreadEvents((cause) => this.#crashed(cause));
   #isClaimed = false;
   #failure: Error | null = null;
+  /** The first uncaught error in the thread. */
+  #crash: Error | null = null;
   #listener: ((error: Error) => void) | null = null;
   #closed: Promise<void> | null = null;
 
   constructor(thread: WorkerThread<ThreadTasks>) {
     this.#thread = thread;
     void thread.stopped.then((cause) => {
-      this.#output.close();
+      this.#events.close();
       this.#threadFailed(cause);
     });
   }
@@ -43,16 +51,24 @@ export class FSMConnection implements FSMThread {
   }
 
   /** Creates the FSM in the thread. Resolves with whether it has `checkRestore`. */
-  async start(module: FSMModule): Promise<boolean> {
-    const output = this.#output.threadPort;
-    const [hasCheckRestore] = await this.send({ kind: 'start', module, output }, [output]);
-    return hasCheckRestore === true;
+  async start(url: string, { argument, transfer }: ClonedArgument): Promise<boolean> {
+    const events = this.#events.threadPort;
+    const request = { kind: 'start', url, argument, events } as const;
+    const [hasCheckRestore] = await this.send(request, [events, ...transfer]);
+    if (this.#crash === null) return hasCheckRestore === true;
+    await this.close().catch(() => {}); // The uncaught error is the one to report.
+    throw this.#crash;
   }
 
   /** Sends a request at once, so that the thread receives requests in the order of these calls. */
   send(request: HostRequest, transferList: Transferable[] = []): Promise<readonly EncodedValue[]> {
     if (this.#closed !== null) return Promise.reject(this.#failure);
     return this.#run(request, transferList);
+  }
+
+  stop(): void {
+    // This fails only if the thread has stopped, and then it applies nothing either.
+    this.#run({ kind: 'stop' }, []).catch(() => {});
   }
 
   close(): Promise<void> {
@@ -69,8 +85,11 @@ export class FSMConnection implements FSMThread {
     this.#failure ??= new RaftError('ERR_FSM_WORKER', CLOSED);
     // Stop a node that is still running, but not from within this call, which it would repeat.
     queueMicrotask(() => this.#notify());
+    const earlierCrash = this.#crash;
     try {
       await closing;
+      // The node has already stopped, so only the caller can learn of this error.
+      if (this.#crash !== earlierCrash) throw this.#crash;
     } finally {
       await this.#thread.terminate();
     }
@@ -78,10 +97,10 @@ export class FSMConnection implements FSMThread {
 
   async #run(request: HostRequest, transferList: Transferable[]): Promise<readonly EncodedValue[]> {
     const response = await this.#thread.run('host', request, transferList).catch((cause) => {
-      this.#output.flush();
+      this.#events.flush();
       throw this.#threadFailed(cause);
     });
-    this.#output.flush();
+    this.#events.flush();
     if ('results' in response) return response.results;
     const { index } = response;
     const error = asError(decodeValue(response.error));
@@ -92,7 +111,20 @@ export class FSMConnection implements FSMThread {
     throw error;
   }
 
+  #crashed(cause: Error): void {
+    if (this.#crash !== null) return;
+    this.#crash = wrapError(
+      'ERR_FSM_WORKER',
+      "uncaught error in the state machine's thread",
+      cause,
+    );
+    const timer = setTimeout(() => this.terminate(), CRASH_GRACE_MS).unref();
+    void this.#thread.stopped.then(() => clearTimeout(timer));
+    this.#fail(this.#crash);
+  }
+
   #threadFailed(cause: unknown): Error {
+    if (this.#crash !== null) return this.#crash;
     const error = wrapError('ERR_FSM_WORKER', "the state machine's thread has stopped", cause);
     this.#fail(error);
     return error;

@@ -4,7 +4,7 @@ import { asError } from '../raft/errors.ts';
 import { isDurableStorage } from '../raft/ports/durable-fsm.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 
-/** Everything needed to create an FSM, in any thread. */
+/** Everything needed to create any number of equal FSMs, in any thread. */
 export interface FSMModule {
   readonly url: string;
   /** The factory's argument as JSON, or `undefined` if it has none. */
@@ -30,10 +30,9 @@ function rethrowWithRemedy(thrown: unknown): never {
 }
 
 /** Imports the user's module, and returns a function that creates and validates an FSM. */
-export async function importFactory<T extends FSM>({
-  url,
-  argumentJSON,
-}: FSMModule): Promise<() => Promise<T>> {
+export async function importFactory<T extends FSM>(
+  url: string,
+): Promise<(argument: unknown) => Promise<T>> {
   const exports = await import(/* webpackIgnore: true */ /* @vite-ignore */ url).catch(
     rethrowWithRemedy,
   );
@@ -45,8 +44,8 @@ export async function importFactory<T extends FSM>({
     );
   }
   const created = new WeakSet<FSM>();
-  return async () => {
-    const fsm: T = await factory(argumentJSON === undefined ? undefined : JSON.parse(argumentJSON));
+  return async (argument) => {
+    const fsm: T = await factory(argument);
     if (isDurableStorage(fsm)) {
       throw invalidArgument(
         'the factory returned a DurableFSM, which cannot be used with a worker thread',
@@ -59,4 +58,13 @@ export async function importFactory<T extends FSM>({
     created.add(fsm);
     return fsm;
   };
+}
+
+/** Like {@link importFactory}, but gives each FSM its own copy of the module's argument. */
+export async function importModule<T extends FSM>({
+  url,
+  argumentJSON,
+}: FSMModule): Promise<() => Promise<T>> {
+  const create = await importFactory<T>(url);
+  return () => create(argumentJSON === undefined ? undefined : JSON.parse(argumentJSON));
 }

@@ -30,7 +30,12 @@ export interface ThreadTasks {
 
 /** A request to the thread of a worker FSM. Each `port` carries {@link StreamRequest}s. */
 export type HostRequest =
-  | { readonly kind: 'start'; readonly module: FSMModule; readonly output: MessagePort }
+  | {
+      readonly kind: 'start';
+      readonly url: string;
+      readonly argument: unknown;
+      readonly events: MessagePort;
+    }
   | { readonly kind: 'apply' | 'applyBatch'; readonly entries: Uint8Array }
   | { readonly kind: 'call'; readonly name: string; readonly parameters: EncodedValue }
   | { readonly kind: 'snapshot' | 'release'; readonly snapshotID: number }
@@ -41,7 +46,7 @@ export type HostRequest =
       readonly port: MessagePort;
     }
   | RestoreRequest
-  | { readonly kind: 'close' };
+  | { readonly kind: 'stop' | 'close' };
 
 /** A request that passes a snapshot to the FSM method named by `kind`. */
 export interface RestoreRequest {

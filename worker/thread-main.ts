@@ -5,6 +5,7 @@ import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '../internal/assert.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
+import { BatchApplyError } from '../raft/apply-failure.ts';
 import { asError, codeOf } from '../raft/errors.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
@@ -14,10 +15,10 @@ import type { RestorableSnapshot } from '../raft/runtime/snapshot/restore-fsm.ts
 import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
 import type { StateFile } from '../snapshot/file/state-file.ts';
 import { encodeValue } from './cloned-values.ts';
-import { FSMHost } from './fsm-host.ts';
-import { importFactory } from './fsm-module.ts';
-import { forwardOutput } from './printed-output.ts';
+import { importFactory, importModule } from './fsm-module.ts';
+import { FSMServer } from './fsm-server.ts';
 import type { ThreadTasks } from './protocol.ts';
+import { forwardOutput, forwardUncaughtErrors } from './thread-events.ts';
 import { BuildOutput, StreamClient } from './thread-io.ts';
 
 const NICE_INCREMENT = 10;
@@ -26,26 +27,29 @@ const MAX_NICE = 19;
 let createFSM: (() => Promise<FSM>) | undefined;
 /** A snapshot of an FSM that has applied nothing; see {@link initialBase}. */
 let initialState: Promise<MemorySink> | undefined;
-let fsmHost: FSMHost | undefined;
+let fsmServer: FSMServer | undefined;
 
 export const host: ThreadTasks['host'] = async (request) => {
   try {
     if (request.kind !== 'start') {
-      assert(fsmHost !== undefined, 'the FSM is created before its first request');
-      return await fsmHost.handle(request);
+      assert(fsmServer !== undefined, 'the FSM is created before its first request');
+      return { results: await fsmServer.handle(request) };
     }
-    forwardOutput(request.output);
-    const fsm = await (await importFactory(request.module))();
-    fsmHost = new FSMHost(fsm);
+    forwardOutput(request.events);
+    forwardUncaughtErrors(request.events, (error) => fsmServer?.crash(error));
+    const create = await importFactory(request.url);
+    const fsm = await create(request.argument);
+    fsmServer = new FSMServer(fsm);
     return { results: [typeof fsm.checkRestore === 'function'] };
   } catch (thrown) {
-    return { error: encodeValue(asError(thrown)) };
+    if (!(thrown instanceof BatchApplyError)) return { error: encodeValue(asError(thrown)) };
+    return { error: encodeValue(thrown.cause), index: thrown.range.first };
   }
 };
 
 export const load: ThreadTasks['load'] = async (module) => {
   try {
-    createFSM = await importFactory(module);
+    createFSM = await importModule(module);
     // The second call detects a factory that returns a singleton.
     await createFSM();
     await createFSM();

@@ -5,8 +5,8 @@ import { performStep, wrapError } from '../raft/errors.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 import { setSnapshotBuilder } from '../raft/ports/snapshot-builder.ts';
 import { watchSnapshotCalls } from '../raft/ports/unisolated-snapshots.ts';
-import { parseWorkerArguments, type WorkerThreadOptions } from './arguments.ts';
-import { importFactory } from './fsm-module.ts';
+import { parseSnapshotWorkerArguments, type WorkerThreadOptions } from './arguments.ts';
+import { importModule } from './fsm-module.ts';
 import type { ThreadTasks } from './protocol.ts';
 import { FSM_METHODS, WorkerBuilder } from './worker-builder.ts';
 
@@ -55,10 +55,10 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
   argument?: unknown,
   options: WorkerThreadOptions = {},
 ): Promise<T> {
-  const { source, maxHeapMiB } = parseWorkerArguments(module, argument, options);
+  const { source, maxHeapMiB } = parseSnapshotWorkerArguments(module, argument, options);
   const failure = `failed to create an FSM from ${source.url}`;
   const fsm = await performStep('ERR_SNAPSHOT_WORKER', failure, async () => {
-    const createFSM = await importFactory<T>(source);
+    const createFSM = await importModule<T>(source);
     const live = asModifiable(await createFSM());
     watchSnapshotCalls(live);
     return live;

@@ -1,10 +1,12 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import process from 'node:process';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
 import { BroadcastChannel, type Worker } from 'node:worker_threads';
 import { beforeEach, describe, expect, expectTypeOf, it, onTestFinished } from 'vitest';
 import { startReplica } from '../addons/replica/index.ts';
@@ -316,6 +318,22 @@ describe('snapshots', () => {
     expect([await snaps.list(), raft.fatal]).toEqual([[], null]);
   });
 
+  it('take turns with commands, even if their writes never fill a chunk', async () => {
+    const fsm = await start(`snapshot: () => ({
+      async persist(sink) {
+        announce('persisting');
+        while (seen.length === 0) await sink.write(new Uint8Array());
+      },
+      release() {},
+    })`);
+    const { raft } = await startSoleVoter(fsm);
+    const persisting = announced('persisting');
+    const snapshot = raft.snapshot();
+    await persisting;
+    await raft.apply(utf8('meanwhile'));
+    expect(await snapshot.error()).toBeNull();
+  });
+
   it('see a shutdown, and are released before the FSM is closed', async () => {
     const fsm = await start(`${ENDLESS}, close() { throw new Error(seen.join()); }`);
     const { raft } = await startSoleVoter(fsm);
@@ -340,6 +358,13 @@ describe('a thread that fails', () => {
     const cause = { stack: expect.stringMatching(stack) };
     expect(await raft.stopped).toMatchObject({ code: 'ERR_FSM_WORKER', cause });
     await expect(fsm.call('seen')).rejects.toMatchObject({ code: 'ERR_FSM_WORKER' });
+  });
+
+  it('is ended if an uncaught error leaves a method waiting forever', async () => {
+    const fsm = await start(
+      `hang: () => new Promise(() => void Promise.reject(new Error('a bug')))`,
+    );
+    await expect(fsm.call('hang')).rejects.toThrow(/uncaught error.*a bug/);
   });
 
   it('fails the pending commands and calls', async () => {
@@ -421,6 +446,34 @@ describe('the lifetime of a worker FSM', () => {
       status: 0,
       stdout: 'ticking\n',
     });
+  });
+
+  const urlOf = (name: string) =>
+    JSON.stringify(pathToFileURL(createRequire(import.meta.url).resolve(name)).href);
+
+  it('includes what pino logs just before the thread exits', () => {
+    const methods = `async fail() {
+      const log = (await import(${urlOf('pino')})).default();
+      for (let count = 0; count < 10; count += 1) log.error("last words");
+      process.exit(1);
+    }`;
+    const { stdout } = runProcess(methods, 'await fsm.call("fail").catch(() => {})');
+    expect(stdout.match(/last words/g)).toHaveLength(10);
+  });
+
+  it('outlasts an lmdb transaction during which an error goes uncaught', async () => {
+    const path = JSON.stringify(await temporaryDirectory(onTestFinished));
+    const methods = `
+      async write() {
+        this.db = (await import(${urlOf('lmdb')})).default.open(${path});
+        await this.db.transaction(() => new Promise((resolve) => {
+          this.db.put("key", "committed");
+          setTimeout(() => { resolve(); throw new Error("a bug"); });
+        }));
+      },
+      close() { console.log(this.db.get("key")); return this.db.close(); }`;
+    const ended = runProcess(methods, 'await fsm.call("write"); await fsm.close()');
+    expect(ended).toMatchObject({ status: 0, stdout: 'committed\n' });
   });
 
   it.each(['process.exit(7)', 'for (const all = []; ; ) all.push([{}])'])(

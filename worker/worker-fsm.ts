@@ -8,7 +8,7 @@ import { type BatchingFSM, type FSM, type FSMSnapshot, SHARES_ENTRIES } from '..
 import { setFSMThread } from '../raft/ports/fsm-thread.ts';
 import type { Log } from '../raft/ports/log.ts';
 import type { RestoreReader } from '../raft/ports/snapshot.ts';
-import { parseWorkerArguments, type WorkerThreadOptions } from './arguments.ts';
+import { parseWorkerFSMArguments, type WorkerFSMOptions } from './arguments.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import { FSMConnection } from './fsm-connection.ts';
 import { type HostRequest, notCloneableError, packEntries, type ThreadTasks } from './protocol.ts';
@@ -52,8 +52,10 @@ export type CallableMethods<T> = {
 export interface WorkerFSM<T> extends BatchingFSM {
   /**
    * Invokes a method of the FSM in its thread, to read the state. **The method must not change the
-   * state.** It runs between commands, and commands wait until it has returned or its promise has
-   * settled. It sees every command whose future has resolved, or that a resolved `readIndex`,
+   * state.** Calls take turns with commands, and no command runs until the method has returned or its
+   * promise has settled. It must therefore never wait for a command.
+   *
+   * It sees every command whose future has resolved, or that a resolved `readIndex`,
    * `barrier` or `waitForApplied` covers. In Go, the counterpart is a read under the FSM's mutex.
    *
    * @param name the name of the method
@@ -202,8 +204,9 @@ class ForwardingFSM implements BatchingFSM {
  * @typeParam T the type of FSM that the module creates, against which `call` is checked
  * @param module the URL or absolute path of a module whose default export is a function that returns
  *   a new FSM, or a promise of one. Only the thread imports it
- * @param argument a JSON value, of which the factory receives a copy
- * @param options limits for the worker thread
+ * @param argument the factory receives a structured clone of it, in which a `Buffer` is a
+ *   `Uint8Array` and an instance of your class is a plain object
+ * @param options limits for the worker thread, and the objects to transfer to it
  * @returns rejects with `ERR_INVALID_ARGUMENT` for an invalid parameter, with `ERR_FSM_WORKER` if
  *   the thread cannot start or the module does not provide a supported FSM, and with
  *   `ERR_UNSUPPORTED_PLATFORM` if quorate is bundled
@@ -228,9 +231,9 @@ class ForwardingFSM implements BatchingFSM {
 export async function newWorkerFSM<T = Record<string, (...parameters: unknown[]) => unknown>>(
   module: URL | string,
   argument?: unknown,
-  options: WorkerThreadOptions = {},
+  options: WorkerFSMOptions = {},
 ): Promise<WorkerFSM<T>> {
-  const { source, maxHeapMiB } = parseWorkerArguments(module, argument, options);
+  const { url, cloned, maxHeapMiB } = parseWorkerFSMArguments(module, argument, options);
   const thread = await performStep('ERR_FSM_WORKER', 'failed to start a worker thread', () =>
     WorkerThread.start<ThreadTasks>({
       entry: '#worker-thread',
@@ -240,12 +243,12 @@ export async function newWorkerFSM<T = Record<string, (...parameters: unknown[])
   );
   const connection = new FSMConnection(thread);
   try {
-    const fsm: FSM = new ForwardingFSM(connection, await connection.start(source));
+    const fsm: FSM = new ForwardingFSM(connection, await connection.start(url, cloned));
     setFSMThread(fsm, connection);
     // Only the thread knows the FSM's methods, and it checks each call.
     return fsm as WorkerFSM<T>;
   } catch (error) {
     await thread.terminate();
-    throw wrapError('ERR_FSM_WORKER', `failed to create an FSM from ${source.url}`, error);
+    throw wrapError('ERR_FSM_WORKER', `failed to create an FSM from ${url}`, error);
   }
 }

@@ -68,7 +68,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     'Interfaces to implement': 'WorkerSnapshotSink',
   },
   'quorate/worker': {
-    'The FSM in a thread': 'newWorkerFSM WorkerFSM CallableMethods',
+    'The FSM in a thread': 'newWorkerFSM WorkerFSM WorkerFSMOptions CallableMethods',
     'Snapshots in a thread': 'withSnapshotWorker WorkerThreadOptions',
   },
   'quorate/observer': {

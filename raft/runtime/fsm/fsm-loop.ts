@@ -7,7 +7,13 @@ import { captureAsyncContext } from '../../../internal/time/async-context.ts';
 import { BlockStopwatch } from '../../../internal/time/block-stopwatch.ts';
 import { currentMicrotaskRun } from '../../../internal/time/microtask.ts';
 import { TimeSlices, timeSlicerOf } from '../../../internal/time/time-slicer.ts';
-import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
+import {
+  asError,
+  ErrNothingNewToSnapshot,
+  ErrRaftShutdown,
+  hasCode,
+  performStep,
+} from '../../errors.ts';
 import {
   type BatchingFSM,
   checkResponses,
@@ -31,7 +37,7 @@ import { EntryApplier } from './entry-applier.ts';
 
 const { LogCommand, LogBarrier, LogConfiguration } = LogType;
 
-/** The work that a worker FSM is given at once. Its calls and a shutdown wait behind that work. */
+/** The work that a worker FSM is given at once. A snapshot waits behind that work. */
 const THREAD_BACKLOG_MS = 50;
 const MAX_BATCHES_AT_ONCE = 16;
 
@@ -299,6 +305,7 @@ export class FsmLoop {
   /** Stops applying. Resolves when the call in progress has returned. */
   stop(reason: Error): Promise<void> {
     this.#stopped ??= reason;
+    fsmThreadOf(this.#fsm)?.stop();
     this.#epoch.end(ErrRaftShutdown);
     this.#indexWaiters.failAll(ErrRaftShutdown);
     for (const { drop } of this.#tasks.drain()) drop(ErrRaftShutdown);
@@ -411,13 +418,14 @@ export class FsmLoop {
     for (let start = 0; start < logs.length; start += this.#maxBatch) {
       const batch = logs.slice(start, start + this.#maxBatch);
       const wanted = this.#applier.selectBatch(batch);
-      const results = Promise.resolve(wanted.length === 0 ? [] : fsm.applyBatch(wanted));
+      const results = this.#sendToThread(fsm, wanted);
       results.catch(() => {}); // Only the first failure is reported.
       sent.push({ batch, wanted, results });
     }
     let lastMs = startMs;
     for (const { batch, wanted, results } of sent) {
       const responses = await this.#applier.wrapRejection(wanted, results);
+      if (responses === null) return;
       const nowMs = clock.monotonicMs();
       if (wanted.length > 0)
         this.#telemetry.appliedBatch(wanted.length, batch.length, nowMs - lastMs);
@@ -427,6 +435,16 @@ export class FsmLoop {
     const fullBatchMs = ((lastMs - startMs) / logs.length) * this.#maxBatch;
     const batches = Math.floor(THREAD_BACKLOG_MS / fullBatchMs);
     this.#batchesAtOnce = Math.max(1, Math.min(batches, MAX_BATCHES_AT_ONCE));
+  }
+
+  /** Resolves with `null` if the thread has dropped any of the entries because the node stopped. */
+  async #sendToThread(fsm: BatchingFSM, logs: readonly Log[]): Promise<readonly unknown[] | null> {
+    try {
+      return logs.length === 0 ? [] : await fsm.applyBatch(logs);
+    } catch (error) {
+      if (this.#stopped !== null && hasCode(error, 'ERR_RAFT_SHUTDOWN')) return null;
+      throw error;
+    }
   }
 
   /** Applies a batch in one call. */

@@ -1,0 +1,192 @@
+/** The worker thread's side of `newWorkerFSM`: turns requests into calls to the application's FSM. */
+import type { MessagePort } from 'node:worker_threads';
+import { assert } from '../internal/assert.ts';
+import { invalidArgument } from '../internal/checks.ts';
+import { fillYoungHeap } from '../internal/gc.ts';
+import { systemClock } from '../internal/time/clock.ts';
+import { TimeSlices } from '../internal/time/time-slicer.ts';
+import { throwIfError } from '../raft/errors.ts';
+import { type FSM, type FSMSnapshot, isCheckingFSM } from '../raft/ports/fsm.ts';
+import type { CountingReader, RestoreReader, SnapshotSink } from '../raft/ports/snapshot.ts';
+import { persistInto } from '../raft/runtime/snapshot/persist.ts';
+import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
+import { HostedFSM } from './hosted-fsm.ts';
+import {
+  type HostRequest,
+  notCloneableError,
+  type RestoreRequest,
+  unpackEntries,
+} from './protocol.ts';
+import { BufferedWriter, StreamClient } from './thread-io.ts';
+
+const RESERVED_METHODS = [
+  'apply',
+  'applyBatch',
+  'storeConfiguration',
+  'snapshot',
+  'restore',
+  'checkRestore',
+  'close',
+];
+
+/** How often the buffered writes of a paused `persist` are sent, so that a failure can reach it. */
+const IDLE_FLUSH_MS = 10;
+
+/** A result that cannot be cloned must not stop the node, because every server would stop on it. */
+function encodeResponse(response: unknown): EncodedValue {
+  try {
+    return encodeValue(response);
+  } catch (thrown) {
+    return encodeValue(notCloneableError('the command was applied, but its response', thrown));
+  }
+}
+
+/** Passes a snapshot to an FSM method. Rejects if a read fails, even if the FSM ignores that. */
+async function readWith(
+  method: (reader: RestoreReader & CountingReader) => unknown,
+  { meta, port }: RestoreRequest,
+): Promise<void> {
+  const main = new StreamClient(port);
+  const failures: unknown[] = [];
+  let readBytes = 0;
+  let hasReturned = false;
+  async function* read(): AsyncGenerator<Uint8Array> {
+    for (;;) {
+      const chunk = await main.readChunk().catch((error: unknown) => {
+        // Nothing would handle the failure of a read that the FSM has abandoned.
+        if (hasReturned) return null;
+        failures.push(error);
+        throw error;
+      });
+      if (chunk === null) return;
+      readBytes += chunk.length;
+      fillYoungHeap(chunk.length);
+      yield chunk;
+    }
+  }
+  const chunks = read();
+  try {
+    throwIfError(
+      await method({ meta, count: () => readBytes, [Symbol.asyncIterator]: () => chunks }),
+    );
+  } finally {
+    hasReturned = true;
+  }
+  if (failures.length > 0) throw failures[0];
+}
+
+async function persist(snapshot: FSMSnapshot, sinkID: string, port: MessagePort): Promise<void> {
+  const main = new StreamClient(port);
+  const output = new BufferedWriter((chunk) => main.write(chunk));
+  const timer = setInterval(() => output.flushIfIdle(), IDLE_FLUSH_MS);
+  const slices = new TimeSlices(systemClock);
+  let closed: Promise<void> | undefined;
+  const sink: SnapshotSink = {
+    id: () => sinkID,
+    async write(chunk) {
+      const writtenBytes = await output.write(chunk);
+      // A buffered write never waits for the event loop, so commands would get no turn.
+      if (slices.isDue) await slices.next();
+      return writtenBytes;
+    },
+    close: () => (closed = output.flush().then(() => main.closeSink())),
+    // `persistInto` then rejects, and the node cancels the store's sink.
+    cancel: async () => {},
+  };
+  try {
+    await persistInto(sink, snapshot);
+    await output.flush();
+  } finally {
+    clearInterval(timer);
+    // Do not close the port under a call that `persist` has not awaited.
+    await Promise.allSettled([output.settled(), closed]);
+  }
+}
+
+/** Runs the requests of a `WorkerFSM` against the FSM in this thread. */
+export class FSMServer {
+  readonly #fsm: FSM;
+  readonly #snapshots = new Map<number, FSMSnapshot>();
+  readonly #hosted: HostedFSM<EncodedValue>;
+
+  constructor(fsm: FSM) {
+    if (isCheckingFSM(fsm)) {
+      throw invalidArgument(
+        'a worker FSM cannot have checkCommand(), so it cannot be a typedFSM(); ' +
+          'validate and encode commands before you call raft.apply()',
+      );
+    }
+    this.#fsm = fsm;
+    this.#hosted = new HostedFSM(fsm, systemClock, encodeResponse);
+  }
+
+  /** Resolves with the results of a request, or rejects with what the FSM has thrown. */
+  async handle(request: Exclude<HostRequest, { kind: 'start' }>): Promise<readonly EncodedValue[]> {
+    const hosted = this.#hosted;
+    switch (request.kind) {
+      case 'apply':
+        return await hosted.applyEach(unpackEntries(request.entries));
+      case 'applyBatch':
+        return await hosted.applyBatch(unpackEntries(request.entries));
+      case 'call':
+        return [await hosted.call(() => this.#call(request.name, request.parameters))];
+      case 'snapshot':
+        this.#snapshots.set(request.snapshotID, await hosted.snapshot());
+        return [];
+      case 'restore':
+        await hosted.restore(() => readWith((reader) => this.#fsm.restore(reader), request));
+        return [];
+      case 'stop':
+        hosted.stop();
+        return [];
+      case 'close':
+        await hosted.close();
+        return [];
+      // As with an inline FSM, these run concurrently with commands.
+      case 'persist':
+        await this.#persist(request);
+        return [];
+      case 'release':
+        await this.#release(request.snapshotID);
+        return [];
+      case 'checkRestore':
+        await readWith((reader) => this.#fsm.checkRestore?.(reader), request);
+        return [];
+    }
+  }
+
+  /** See {@link HostedFSM.crash}. */
+  crash(error: Error): void {
+    this.#hosted.crash(error);
+  }
+
+  async #call(name: string, parameters: EncodedValue): Promise<EncodedValue> {
+    if (RESERVED_METHODS.includes(name)) {
+      throw invalidArgument(`call() cannot invoke ${name}(), which only the node may call`);
+    }
+    const method: unknown = name in Object.prototype ? undefined : Reflect.get(this.#fsm, name);
+    if (typeof method !== 'function') {
+      throw invalidArgument(`the state machine has no method ${JSON.stringify(name)}`);
+    }
+    const values = decodeValue(parameters);
+    assert(Array.isArray(values), 'the parameters of a call are an array');
+    const result: unknown = await method.apply(this.#fsm, values);
+    try {
+      return encodeValue(result);
+    } catch (thrown) {
+      throw notCloneableError(`the result of ${name}()`, thrown);
+    }
+  }
+
+  async #persist({ snapshotID, sinkID, port }: HostRequest & { kind: 'persist' }) {
+    const snapshot = this.#snapshots.get(snapshotID);
+    assert(snapshot !== undefined, 'a snapshot is persisted before it is released');
+    await persist(snapshot, sinkID, port);
+  }
+
+  async #release(id: number): Promise<void> {
+    const snapshot = this.#snapshots.get(id);
+    this.#snapshots.delete(id);
+    await snapshot?.release();
+  }
+}

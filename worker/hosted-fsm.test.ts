@@ -1,0 +1,85 @@
+import { describe, expect, it } from 'vitest';
+import { logOf } from '../dev/fixtures/runtime.ts';
+import { type Clock, systemClock } from '../internal/time/clock.ts';
+import type { Log } from '../raft/ports/log.ts';
+import { HostedFSM } from './hosted-fsm.ts';
+
+const DROPPED = { code: 'ERR_RAFT_SHUTDOWN' };
+
+/** Hosts an FSM whose commands and reads each take 3 ms of virtual time, so two fill a turn. */
+function host({ batches = false } = {}) {
+  const events: string[] = [];
+  let nowMs = 0;
+  const clock: Clock = Object.create(systemClock, { monotonicMs: { value: () => nowMs } });
+  const work = (event: string): void => {
+    nowMs += 3;
+    events.push(event);
+  };
+  const apply = ({ index }: Log) => work(String(index));
+  const fsm = {
+    apply,
+    applyBatch: batches ? (logs: readonly Log[]) => logs.map(apply) : undefined,
+    snapshot() {
+      work('snapshot');
+      return { persist() {}, release() {} };
+    },
+    restore() {},
+    close: () => work('close'),
+  };
+  const hosted = new HostedFSM(fsm, clock, (response) => response);
+  return {
+    hosted,
+    order: () => events.join(' '),
+    apply: (...indexes: number[]) => hosted.applyBatch(indexes.map((index) => logOf(index, 1))),
+    read: (names: string) => Promise.all([...names].map((name) => hosted.call(() => work(name)))),
+    restore: () => hosted.restore(async () => work('restore')),
+  };
+}
+
+describe('HostedFSM', () => {
+  it('alternates between a backlog of calls and the commands of a batch', async () => {
+    const { order, apply, read } = host();
+    await Promise.all([read('abcdef'), apply(1, 2, 3, 4, 5)]);
+    expect(order()).toBe('a b 1 2 c d 3 4 e f 5');
+  });
+
+  it('never interrupts applyBatch', async () => {
+    const { order, apply, read } = host({ batches: true });
+    await Promise.all([apply(1, 2, 3), apply(4, 5, 6), read('abc')]);
+    expect(order()).toBe('1 2 3 a b 4 5 6 c');
+  });
+
+  it('takes a snapshot after exactly the earlier commands', async () => {
+    const { hosted, order, apply } = host();
+    await Promise.all([apply(1, 2, 3), hosted.snapshot(), apply(4)]);
+    expect(order()).toBe('1 2 3 snapshot 4');
+  });
+
+  it('keeps restore and close in their place among commands and calls', async () => {
+    const { hosted, order, apply, read, restore } = host();
+    await Promise.all([apply(1, 2, 3), read('abcde'), restore(), read('fgh'), hosted.close()]);
+    expect(order()).toBe('1 2 a b 3 c d e restore f g h close');
+  });
+
+  it.each([
+    [false, '1 2 close'],
+    [true, '1 2 3 close'],
+  ])('drops waiting commands and their snapshot at a stop (batches: %s)', async (batches, seen) => {
+    const { hosted, order, apply } = host({ batches });
+    const outcomes = Promise.allSettled([apply(1, 2, 3), apply(4), hosted.snapshot()]);
+    hosted.stop();
+    await hosted.close();
+    expect((await outcomes).slice(1)).toMatchObject([{ reason: DROPPED }, { reason: DROPPED }]);
+    expect(order()).toBe(seen);
+  });
+
+  it('only closes the FSM after an uncaught error', async () => {
+    const { hosted, order, apply, read, restore } = host();
+    hosted.crash(new Error('a bug'));
+    for (const request of [restore, () => apply(1), () => read('a'), () => hosted.snapshot()]) {
+      await expect(request()).rejects.toThrow('a bug');
+    }
+    await hosted.close();
+    expect(order()).toBe('close');
+  });
+});

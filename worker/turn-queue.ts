@@ -1,0 +1,89 @@
+import { RingBuffer } from '../internal/ring-buffer.ts';
+import type { Clock } from '../internal/time/clock.ts';
+import { TimeSlices } from '../internal/time/time-slicer.ts';
+
+/** Tasks that run in their order of arrival. A task never rejects. */
+type Lane = RingBuffer<() => Promise<void>>;
+
+/** Tasks that all finish before any task of the next phase starts. */
+class Phase {
+  readonly commands: Lane = new RingBuffer();
+  readonly calls: Lane = new RingBuffer();
+  next: Phase | null = null;
+}
+
+/**
+ * Gives tasks exclusive access to an FSM. Commands and calls wait in separate lanes, which take
+ * turns of one time slice, so that a backlog in one lane does not starve the other.
+ */
+export class TurnQueue {
+  readonly #clock: Clock;
+  readonly #slices: TimeSlices;
+  #current = new Phase();
+  #newest = this.#current;
+  #isRunning = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#slices = new TimeSlices(clock);
+  }
+
+  /** True if the running task has used up its lane's turn. */
+  get isTurnOver(): boolean {
+    return this.#slices.isDue;
+  }
+
+  /** Runs `work` after the earlier tasks of its lane. */
+  run<T>(lane: 'commands' | 'calls', work: () => Promise<T>): Promise<T> {
+    return this.#enqueue(this.#newest[lane], work);
+  }
+
+  /** Runs `work` after all earlier tasks, and before all later ones. */
+  runInOrder<T>(work: () => Promise<T>): Promise<T> {
+    const own = this.#addPhase();
+    this.#addPhase();
+    return this.#enqueue(own.commands, work);
+  }
+
+  /** Pauses a task of the command lane, and gives a turn to the event loop and to the calls. */
+  async yieldTurn(): Promise<void> {
+    await this.#slices.next();
+    await this.#takeTurn(this.#current.calls);
+    this.#slices.restart();
+  }
+
+  #addPhase(): Phase {
+    this.#newest.next = new Phase();
+    this.#newest = this.#newest.next;
+    return this.#newest;
+  }
+
+  #enqueue<T>(lane: Lane, work: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      lane.push(() => work().then(resolve, reject));
+      if (!this.#isRunning) void this.#drain();
+    });
+  }
+
+  async #drain(): Promise<void> {
+    this.#isRunning = true;
+    for (let phase: Phase | null = this.#current; phase !== null; phase = phase.next) {
+      this.#current = phase;
+      while (phase.commands.length + phase.calls.length > 0) {
+        await this.#takeTurn(phase.commands);
+        await this.#takeTurn(phase.calls);
+      }
+    }
+    this.#isRunning = false;
+  }
+
+  async #takeTurn(lane: Lane): Promise<void> {
+    this.#slices.restart();
+    for (let task = lane.shift(); task !== undefined; task = lane.shift()) {
+      await task();
+      // Let the response be sent before the next task, which may block the thread.
+      await new Promise<void>((resume) => this.#clock.afterIO(resume));
+      if (this.isTurnOver) return;
+    }
+  }
+}
