@@ -4,6 +4,7 @@ import type { FaultKind } from '../../../testing/sim/faults/fault-kinds.ts';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import type { BuildEvent } from './builds/build-monitor.ts';
+import type { ThreadEvent } from './threads/thread-monitor.ts';
 
 /** Simulation options. The same options produce the same run, byte for byte. */
 export interface SimulationOptions {
@@ -27,6 +28,10 @@ export interface SimulationOptions {
   readonly durableShare?: number;
   /** Fraction of processes with a snapshot builder. Default: as for `durableShare`. */
   readonly builderShare?: number;
+  /** Fraction of processes with a worker FSM. Default: as for `durableShare`, but 0 with a script. */
+  readonly threadShare?: number;
+  /** Fraction of processes that overwrite applied entries. Default: 0.2 if unconstrained, else 0. */
+  readonly proxyShare?: number;
   /** Whether an operator resizes, restores and recovers the cluster, and replaces disks. */
   readonly hasOperator?: boolean;
   /** Whether the operator brings emptied servers back under their old IDs, which loses writes. */
@@ -70,6 +75,8 @@ export interface SimulationResult {
   readonly faultNumbers: readonly number[];
   /** How often snapshot builds started, failed or raced with another operation. */
   readonly builds: ReadonlyMap<BuildEvent, number>;
+  /** How often each race or fault of a worker FSM occurred. */
+  readonly threads: ReadonlyMap<ThreadEvent, number>;
   /** The longest period without progress after the last fault, in election timeouts. */
   readonly recoveryTimeouts: number;
 }

@@ -40,7 +40,9 @@ import { Recoveries } from './operator/recoveries.ts';
 import { Replacements } from './operator/replacements.ts';
 import { withOwnState } from './own-state.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
+import { PROXY_SHARE, ScribblingProxies } from './scribbling-proxies.ts';
 import { isUnconstrained, pickTargetedRun } from './scripts/targeted-runs.ts';
+import { drawThreadShare, FSMThreads } from './threads/fsm-threads.ts';
 
 const DEFAULT_DURATION_MS = 2_000;
 const DEFAULT_TRACE_LINES = 200;
@@ -74,6 +76,8 @@ class Simulation {
   readonly #neighbors: Neighbors | null;
   readonly #durable: DurableNodes;
   readonly #builders: SnapshotBuilders;
+  readonly #threads: FSMThreads;
+  readonly #proxies: ScribblingProxies;
   readonly #recoveries = new Recoveries();
   readonly #replacements: Replacements;
   readonly #workload: Workload;
@@ -110,6 +114,8 @@ class Simulation {
     this.#builders = new SnapshotBuilders(world, options.builderShare ?? 0);
     this.#replacements = new Replacements(options.reusesIDs ?? false);
     this.#cluster = newRaftCluster(world, undefined, this.#prepare);
+    this.#threads = new FSMThreads(this.#cluster, options.threadShare ?? 0);
+    this.#proxies = new ScribblingProxies(world, options.proxyShare ?? 0);
     this.#cluster.neighbors = this.#neighbors?.cluster.nodes ?? [];
     if (profile.sharedName)
       network.shareAdvertisedAddress(this.#cluster.nodes.map(({ address }) => address));
@@ -176,6 +182,7 @@ class Simulation {
       newestTerm,
       faultNumbers: this.#injector.faultNumbers,
       builds: this.#builders.counts,
+      threads: this.#threads.counts,
       recoveryTimeouts: this.#longestWaitMs / this.#longestElectionTimeoutMs(),
     };
   }
@@ -183,8 +190,10 @@ class Simulation {
   readonly #prepare: Prepare = async (node, process, parts) => {
     await this.#replacements.loadID(node, parts);
     if (this.#recoveries.isRequested(node)) await this.#recoveries.perform(node, parts);
-    const prepared = await this.#durable.prepare(node, process, withOwnState(node, parts));
-    return this.#builders.prepare(node, process, prepared);
+    let prepared = await this.#durable.prepare(node, process, withOwnState(node, parts));
+    prepared = this.#threads.prepare(node, process, prepared);
+    prepared = this.#builders.prepare(node, process, prepared);
+    return this.#proxies.prepare(node, prepared);
   };
 
   /**
@@ -426,12 +435,15 @@ export async function runSimulation(options: SimulationOptions): Promise<Simulat
     return new Simulation({ ...options, ...operatorRun(options.seed) }).run();
   const durableShare = isUnconstrained(options) ? drawDurableShare(options.seed) : 0;
   const builderShare = isUnconstrained(options) ? drawBuilderShare(options.seed) : 0;
+  const proxyShare = isUnconstrained(options) ? PROXY_SHARE : 0;
   const run = pickTargetedRun(options);
-  // Scripts depend on their timing, so they choose the restore settings themselves.
+  // Scripts depend on their timing, so they get no random restore settings or threads.
   const isRandom = isUnconstrained(options) && run.script === undefined;
   const restores = isRandom ? drawRestores(randomStreams(options.seed)('restores')) : {};
+  const threadShare = isRandom ? drawThreadShare(options.seed) : 0;
   const profile = { ...restores, ...run.profile };
-  return new Simulation({ durableShare, builderShare, ...run, profile }).run();
+  const shares = { durableShare, builderShare, threadShare, proxyShare };
+  return new Simulation({ ...shares, ...run, profile }).run();
 }
 
 /** Formats a failed run's violation and the trace leading up to it. */
