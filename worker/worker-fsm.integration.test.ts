@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { MessageChannel } from 'node:worker_threads';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { startSoleVoter } from '../dev/fixtures/snapshot/sole-voter.ts';
-import { silentLogger } from '../index.ts';
+import { type Log, silentLogger } from '../index.ts';
 import { newWorkerFSM } from './worker-fsm.ts';
 
 const COUNT = Uint8Array.of(0);
@@ -75,6 +75,22 @@ it('applies nothing after an uncaught error, and closes the FSM', async () => {
   for (const command of [THROW_IN_TIMER, COUNT, COUNT]) void raft.apply(command);
   expect(await raft.stopped).toMatchObject({ code: 'ERR_FSM_WORKER', cause: { message: 'a bug' } });
   expect(await countAtClose).toBe(1);
+});
+
+it('gives a proxy around the FSM copies of the entries', async () => {
+  const { fsm } = await newCounter();
+  onTestFinished(() => fsm.close());
+  const applyBatch = async (logs: readonly Log[]) => {
+    const responses = await fsm.applyBatch(logs);
+    for (const { data } of logs) data?.fill(0xff);
+    return responses;
+  };
+  const proxy = new Proxy(fsm, {
+    get: (_, name) => (name === 'applyBatch' ? applyBatch : Reflect.get(fsm, name)),
+  });
+  const { raft, store } = await startSoleVoter(proxy);
+  await raft.apply(COUNT);
+  expect((await store.getLog(raft.lastIndex())).data).toEqual(COUNT);
 });
 
 it('rejects a port that is not listed in transfer', async () => {

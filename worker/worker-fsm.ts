@@ -4,7 +4,7 @@ import { assertString } from '../internal/validators.ts';
 import { WorkerThread } from '../internal/worker-thread.ts';
 import { BatchApplyError } from '../raft/apply-failure.ts';
 import { performStep, wrapError } from '../raft/errors.ts';
-import { type BatchingFSM, type FSM, type FSMSnapshot, SHARES_ENTRIES } from '../raft/ports/fsm.ts';
+import type { BatchingFSM, FSM, FSMSnapshot } from '../raft/ports/fsm.ts';
 import { setFSMThread } from '../raft/ports/fsm-thread.ts';
 import type { Log } from '../raft/ports/log.ts';
 import type { RestoreReader } from '../raft/ports/snapshot.ts';
@@ -96,8 +96,6 @@ function encodeParameters(parameters: readonly unknown[]): EncodedValue {
 
 /** Implements the FSM interfaces by forwarding each call to the thread. */
 class ForwardingFSM implements BatchingFSM {
-  /** Packing a batch copies its entries, so the node need not. */
-  readonly [SHARES_ENTRIES] = true;
   /** Set if the FSM in the thread has this method. */
   readonly checkRestore?: (reader: RestoreReader) => Promise<void>;
   readonly #connection: FSMConnection;

@@ -1,12 +1,7 @@
 import type { Random } from '../../../../internal/random.ts';
 import { RingBuffer } from '../../../../internal/ring-buffer.ts';
 import { wrapError } from '../../../../raft/errors.ts';
-import {
-  type BatchingFSM,
-  type FSM,
-  type FSMSnapshot,
-  SHARES_ENTRIES,
-} from '../../../../raft/ports/fsm.ts';
+import type { BatchingFSM, FSM, FSMSnapshot } from '../../../../raft/ports/fsm.ts';
 import type { FSMThread } from '../../../../raft/ports/fsm-thread.ts';
 import type { Log } from '../../../../raft/ports/log.ts';
 import type { RestoreReader } from '../../../../raft/ports/snapshot.ts';
@@ -34,7 +29,6 @@ function newPort(process: SimProcess, random: Random): Port {
 
 /** A worker FSM without a thread: the real `HostedFSM`, behind messages that take virtual time. */
 export class SimWorkerFSM implements BatchingFSM, FSMThread {
-  readonly [SHARES_ENTRIES] = true;
   readonly #fsm: FSM;
   readonly #hosted: HostedFSM<unknown>;
   readonly #monitor: ThreadMonitor;
