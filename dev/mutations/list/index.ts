@@ -16,6 +16,7 @@ import { snapshotBuildMutants } from './snapshot-builds.ts';
 import { snapshotMutants } from './snapshots.ts';
 import { storeMutants } from './store.ts';
 import { transportMutants } from './transport.ts';
+import { workerFSMMutants } from './worker-fsms.ts';
 
 /** All mutants. */
 export const mutants: readonly Mutant[] = [
@@ -24,6 +25,7 @@ export const mutants: readonly Mutant[] = [
   ...membershipMutants,
   ...snapshotMutants,
   ...snapshotBuildMutants,
+  ...workerFSMMutants,
   ...durableMutants,
   ...clientMutants,
   ...storeMutants,
