@@ -29,6 +29,8 @@ function newPort(process: SimProcess, random: Random): Port {
 
 /** A worker FSM without a thread: the real `HostedFSM`, behind messages that take virtual time. */
 export class SimWorkerFSM implements BatchingFSM, FSMThread {
+  /** Called just before a restore is sent to the thread. */
+  beforeRestore = (): void => {};
   readonly #fsm: FSM;
   readonly #hosted: HostedFSM<unknown>;
   readonly #monitor: ThreadMonitor;
@@ -81,6 +83,7 @@ export class SimWorkerFSM implements BatchingFSM, FSMThread {
   }
 
   restore(reader: RestoreReader): Promise<void> {
+    this.beforeRestore();
     this.#restoresSent += 1;
     return this.#send(() => {
       this.#monitor.restoreArrives();

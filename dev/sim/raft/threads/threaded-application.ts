@@ -48,6 +48,10 @@ export class ThreadedApplication {
     this.#parts = parts;
     this.#slowShare = oneOf(random, SLOW_SHARES);
     this.worker = new SimWorkerFSM(this.#newThreadFSM(), process, random, monitor);
+    // Restores are too rare to meet a backlog of calls by chance.
+    this.worker.beforeRestore = () => {
+      if (this.#makesCalls) void this.#callInBurst();
+    };
     this.#scheduleCalls();
   }
 
@@ -88,14 +92,23 @@ export class ThreadedApplication {
     });
   }
 
+  get #makesCalls(): boolean {
+    const { cluster, node } = this.#parts;
+    return !cluster.faultsHaveEnded && !node.hasStopped;
+  }
+
   #scheduleCalls(): void {
-    const { cluster, node, process, random } = this.#parts;
+    const { process, random } = this.#parts;
     process.deliver(random.next() * MAX_CALL_INTERVAL_MS, () => {
-      if (cluster.faultsHaveEnded || node.hasStopped) return;
-      const calls = Array.from({ length: oneOf(random, CALL_BURSTS) }, () => this.#call());
-      void Promise.all(calls).then(() => this.#scheduleCalls());
+      if (!this.#makesCalls) return;
+      void this.#callInBurst().then(() => this.#scheduleCalls());
       this.#maybeStop();
     });
+  }
+
+  async #callInBurst(): Promise<void> {
+    const length = oneOf(this.#parts.random, CALL_BURSTS);
+    await Promise.all(Array.from({ length }, () => this.#call()));
   }
 
   async #call(): Promise<void> {
