@@ -20,9 +20,9 @@ import {
   type Server,
   ServerSuffrage,
 } from './configuration.ts';
+import { assertNoWorkerThread } from './fsm-capabilities.ts';
 import { DURABLE_METHODS, isDurableStorage } from './ports/durable-fsm.ts';
 import { LOG_FIELDS, type Log } from './ports/log.ts';
-import { assertNoWorkerThread } from './ports/snapshot-builder.ts';
 
 /** Creates the error for a custom store that returned an invalid result. */
 export function invalidStoreResult(call: string, expected: string, result: unknown): RaftError {

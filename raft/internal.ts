@@ -4,7 +4,7 @@
  * the Raft runtime.
  */
 
-export { TIME_SLICER, TimeSlicer, TimeSlices } from '../internal/time/time-slicer.ts';
+export { TimeSlicer, TimeSlices } from '../internal/time/time-slicer.ts';
 export { readStoppedLog } from './access.ts';
 export { BatchApplyError, isEntryName, nameOfEntry } from './apply-failure.ts';
 export { assertServerName, checkComponents, SYNC_METHODS } from './arguments.ts';
@@ -21,7 +21,7 @@ export {
 } from './configuration.ts';
 export { COMPETING_PRE_VOTE, STALE_PRE_VOTE } from './core/election/pre-vote.ts';
 export { CHECKPOINT_MAGIC, isCheckpoint, readCheckpoint } from './durable/checkpoint-format.ts';
-export { DATABASES, Database, type Databases } from './durable/database.ts';
+export { Database, type Databases } from './durable/database.ts';
 export { openState } from './durable/open-state.ts';
 export { positionOfSnapshot } from './durable/position.ts';
 export {
@@ -34,6 +34,7 @@ export {
   wrapError,
 } from './errors.ts';
 export { failureOf } from './failure.ts';
+export { assertNoWorkerThread, declareCapabilities } from './fsm-capabilities.ts';
 export { rejectedFuture, SettableFuture } from './future.ts';
 export {
   REJECTION_WINDOW_MS,
@@ -41,11 +42,10 @@ export {
   type RejectedPeer,
 } from './node-status.ts';
 export { DURABLE_METHODS, isDurableStorage } from './ports/durable-fsm.ts';
-export { checkResponses, SHARES_ENTRIES } from './ports/fsm.ts';
+export { checkResponses } from './ports/fsm.ts';
 export { copyLog, isCommitTracking, isLogType } from './ports/log.ts';
 export { probeRequest } from './ports/messages.ts';
 export { isReadableSnapshotSink, newestSnapshot } from './ports/snapshot.ts';
-export { assertNoWorkerThread } from './ports/snapshot-builder.ts';
 export {
   CLUSTER_ID_LENGTH,
   DATABASES as DATABASES_RECORD,

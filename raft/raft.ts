@@ -1,7 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkStream } from '../internal/checks.ts';
 import type { CodedError } from '../internal/raft-error.ts';
-import { setSliceClock } from '../internal/time/time-slicer.ts';
 import { WallTimeCache } from '../internal/time/wall-time-cache.ts';
 import { assertBytes } from '../internal/validators.ts';
 import { type NodeAccess, newNodeAccess } from './access.ts';
@@ -22,6 +21,7 @@ import type { ConfigurationInput } from './configuration.ts';
 import { ConfigurationChangeCommand, type ServerAddress, type ServerID } from './configuration.ts';
 import { describeNode } from './core/node-state.ts';
 import { runnableFSM } from './durable/database-fsm.ts';
+import { setSliceClock } from './fsm-capabilities.ts';
 import {
   type ApplyFuture,
   type ConfigurationFuture,

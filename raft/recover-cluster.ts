@@ -1,7 +1,6 @@
 import { ComponentLogger } from '../internal/log/component-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
-import { setSliceClock } from '../internal/time/time-slicer.ts';
 import { paced } from '../internal/time/turn-budget.ts';
 import { assertBoolean, objectOf, optional } from '../internal/validators.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
@@ -12,6 +11,7 @@ import { checkConfiguration } from './configuration.ts';
 import type { ClusterID } from './core/state-parts.ts';
 import { recoveredClusterID } from './core/validate/cluster-id.ts';
 import { runnableFSM } from './durable/database-fsm.ts';
+import { capabilitiesOf, setSliceClock } from './fsm-capabilities.ts';
 import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
 import { copyLog, type LogStore, LogType } from './ports/log.ts';
@@ -207,7 +207,12 @@ async function recoverStores(
   const logger = new ComponentLogger('raft', outputLoggerOf(conf));
   const runnable = runnableFSM(fsm);
   setSliceClock(runnable, clockOf(conf));
-  const durable = DurableState.of(runnable, clockOf(conf), logger);
+  const durable = DurableState.of(
+    runnable,
+    capabilitiesOf(runnable).databases,
+    clockOf(conf),
+    logger,
+  );
   await recoveryStep('failed to check the state machine', () =>
     checkDatabaseMark({ stable, snaps, durable }, true),
   );

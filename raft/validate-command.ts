@@ -2,7 +2,7 @@ import { requireSync } from '../internal/callbacks.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from './config.ts';
 import { wrapError } from './errors.ts';
-import { type FSM, isCheckingFSM, SHARES_ENTRIES } from './ports/fsm.ts';
+import { type FSM, isCheckingFSM } from './ports/fsm.ts';
 import { copyCommand, type Log } from './ports/log.ts';
 
 /** Returns an error if a command exceeds the size limit, otherwise `null`. */
@@ -24,13 +24,14 @@ export function commandError(
   fsm: FSM,
   { data, extensions }: Pick<Log, 'data' | 'extensions'>,
   limitBytes = DEFAULT_MAX_COMMAND_BYTES,
+  sharesEntries = false,
 ): RaftError | null {
   const sizeBytes = (data?.length ?? 0) + (extensions?.length ?? 0);
   const tooLarge = commandSizeError(sizeBytes, limitBytes);
   if (tooLarge !== null) return tooLarge;
   if (!isCheckingFSM(fsm)) return null;
   try {
-    const command = SHARES_ENTRIES in fsm && data !== null ? data : copyCommand(data);
+    const command = sharesEntries && data !== null ? data : copyCommand(data);
     requireSync('checkCommand', fsm.checkCommand(command));
     return null;
   } catch (thrown) {

@@ -22,7 +22,7 @@ import {
   type Raft,
   type SnapshotStore,
 } from '../index.ts';
-import { snapshotBuilderOf } from '../raft/ports/snapshot-builder.ts';
+import { capabilitiesOf } from '../raft/fsm-capabilities.ts';
 import { newFileSnapshotStore, newInmemSnapshotStore } from '../snapshot/index.ts';
 import { newInmemStore } from '../store/index.ts';
 import { newInmemTransport } from '../transport/index.ts';
@@ -60,7 +60,7 @@ async function start(
   isVerified = false,
 ) {
   const fsm = await withSnapshotWorker<WorkerFSM>(module, { label: 'shop' }, { maxHeapMiB: 64 });
-  if (!isVerified) Object.assign(snapshotBuilderOf(fsm) ?? {}, { verification: UNVERIFIED });
+  if (!isVerified) Object.assign(capabilitiesOf(fsm).builder ?? {}, { verification: UNVERIFIED });
   const logger = new CapturingLogger();
   const config = {
     ...defaultConfig(),

@@ -2,8 +2,8 @@ import { types } from 'node:util';
 import { forwardTo } from '../internal/forward-to.ts';
 import { WorkerThread } from '../internal/worker-thread.ts';
 import { performStep, wrapError } from '../raft/errors.ts';
+import { declareCapabilities } from '../raft/fsm-capabilities.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
-import { setSnapshotBuilder } from '../raft/ports/snapshot-builder.ts';
 import { watchSnapshotCalls } from '../raft/ports/unisolated-snapshots.ts';
 import { parseSnapshotWorkerArguments, type WorkerThreadOptions } from './arguments.ts';
 import { importModule } from './fsm-module.ts';
@@ -72,7 +72,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
     await thread.terminate();
     throw wrapError('ERR_SNAPSHOT_WORKER', `${failure} in the worker thread`, error);
   }
-  setSnapshotBuilder(fsm, new WorkerBuilder(thread, fsm));
+  declareCapabilities(fsm, { builder: new WorkerBuilder(thread, fsm) });
   unusedThreads.register(fsm, thread, thread);
   // The registry retains the thread, and the stack trace of a stopped thread's failure can retain
   // the FSM, which would then never be collected.

@@ -4,8 +4,8 @@ import { assertString } from '../internal/validators.ts';
 import { WorkerThread } from '../internal/worker-thread.ts';
 import { BatchApplyError } from '../raft/apply-failure.ts';
 import { performStep, wrapError } from '../raft/errors.ts';
+import { declareCapabilities } from '../raft/fsm-capabilities.ts';
 import type { BatchingFSM, FSM, FSMSnapshot } from '../raft/ports/fsm.ts';
-import { setFSMThread } from '../raft/ports/fsm-thread.ts';
 import type { Log } from '../raft/ports/log.ts';
 import type { RestoreReader } from '../raft/ports/snapshot.ts';
 import { parseWorkerFSMArguments, type WorkerFSMOptions } from './arguments.ts';
@@ -242,7 +242,7 @@ export async function newWorkerFSM<T = Record<string, (...parameters: unknown[])
   const connection = new FSMConnection(thread);
   try {
     const fsm: FSM = new ForwardingFSM(connection, await connection.start(url, cloned));
-    setFSMThread(fsm, connection);
+    declareCapabilities(fsm, { thread: connection });
     // Only the thread knows the FSM's methods, and it checks each call.
     return fsm as WorkerFSM<T>;
   } catch (error) {

@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { TestCluster } from '../../dev/fixtures/runtime.ts';
 import { ErrRaftShutdown } from '../../raft/errors.ts';
+import { setSliceClock } from '../../raft/fsm-capabilities.ts';
 import { persistToBytes } from '../../testing/fake/fake-snapshot.ts';
 import { type TypedStateMachine, typed, typedFSM } from '../../typed.ts';
 import { systemClock } from './clock.ts';
-import { setSliceClock } from './time-slicer.ts';
 
 type Machine = TypedStateMachine<number, void, unknown>;
 

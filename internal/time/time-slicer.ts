@@ -93,18 +93,3 @@ export class TimeSlicer {
     stopped.then(reset, reset);
   }
 }
-
-/** The key of an FSM's {@link TimeSlicer}. */
-export const TIME_SLICER = Symbol('time slicer');
-
-/** Returns `null` unless `fsm` is a typed FSM or the FSM of a replica. */
-export function timeSlicerOf(fsm: object): TimeSlicer | null {
-  const slicer: unknown = Reflect.get(Object(fsm), TIME_SLICER);
-  return slicer instanceof TimeSlicer ? slicer : null;
-}
-
-/** Makes `fsm` measure its time slices on a node's clock, which keeps virtual time deterministic. */
-export function setSliceClock(fsm: object, clock: SliceClock): void {
-  const slicer = timeSlicerOf(fsm);
-  if (slicer !== null) slicer.clock = clock;
-}

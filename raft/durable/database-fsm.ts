@@ -1,11 +1,11 @@
-import { TIME_SLICER, timeSlicerOf } from '../../internal/time/time-slicer.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import { throwIfError } from '../errors.ts';
+import { capabilitiesOf, declareCapabilities } from '../fsm-capabilities.ts';
 import { type DurableFSM, isDurableStorage } from '../ports/durable-fsm.ts';
 import { type BatchingFSM, checkResponses, type FSM } from '../ports/fsm.ts';
 import { type Log, LogType } from '../ports/log.ts';
 import { isItemized } from '../typed/state-item.ts';
-import { DATABASES, Database, type FSMWithDatabases } from './database.ts';
+import { Database } from './database.ts';
 
 /**
  * The adapter of each durable FSM. Reusing the same adapter lets a node detect that another node is
@@ -22,7 +22,7 @@ export function runnableFSM(fsm: FSM | DurableFSM): FSM {
 }
 
 /** Creates an FSM whose entire state is one database. */
-function newDatabaseFSM(fsm: DurableFSM): BatchingFSM & FSMWithDatabases {
+function newDatabaseFSM(fsm: DurableFSM): BatchingFSM {
   const database = new Database('', fsm);
   async function applyBatch(logs: readonly Log[]): Promise<readonly unknown[]> {
     const isNew = logs.map((log) => log.type === LogType.LogCommand && log.index > database.index);
@@ -34,7 +34,7 @@ function newDatabaseFSM(fsm: DurableFSM): BatchingFSM & FSMWithDatabases {
     const next = results.values();
     return isNew.map((wasApplied) => (wasApplied ? next.next().value : undefined));
   }
-  return {
+  const adapter: BatchingFSM = {
     applyBatch,
     apply: async (log) => (await applyBatch([log]))[0],
     snapshot: () => ({ persist() {}, release() {} }),
@@ -46,8 +46,10 @@ function newDatabaseFSM(fsm: DurableFSM): BatchingFSM & FSMWithDatabases {
     },
     ...(hasMethod(fsm, 'checkCommand') && { checkCommand: fsm.checkCommand?.bind(fsm) }),
     ...(isItemized(fsm) && { stateItemsIn: fsm.stateItemsIn.bind(fsm) }),
-    ...(TIME_SLICER in fsm && { [TIME_SLICER]: timeSlicerOf(fsm) }),
-    [DATABASES]: {
+  };
+  declareCapabilities(adapter, {
+    slicer: capabilitiesOf(fsm).slicer,
+    databases: {
       all: [database],
       used: () => [database],
       maxBytes: () => null,
@@ -58,5 +60,6 @@ function newDatabaseFSM(fsm: DurableFSM): BatchingFSM & FSMWithDatabases {
       },
       swapped() {},
     },
-  };
+  });
+  return adapter;
 }

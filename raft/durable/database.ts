@@ -3,7 +3,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { throwIfError } from '../errors.ts';
 import { storeStep } from '../failure.ts';
 import type { DurableStorage, Position } from '../ports/durable-fsm.ts';
-import type { FSM, FSMSnapshot } from '../ports/fsm.ts';
+import type { FSMSnapshot } from '../ports/fsm.ts';
 import type { Log, MaybePromise } from '../ports/log.ts';
 import type { SnapshotIdentity } from '../ports/snapshot.ts';
 import { indexOf, positionAfter, positionOfSnapshot } from './position.ts';
@@ -139,12 +139,4 @@ export interface Databases {
   stage(reader: AsyncIterable<Uint8Array>): Promise<readonly Uint8Array[]>;
   /** Called once the in-memory state is restored and every database in use is swapped. */
   swapped(): void;
-}
-
-/** The property key of an FSM's {@link Databases}. Only internal FSMs have it. */
-export const DATABASES = Symbol('databases');
-
-/** An FSM that may have databases. */
-export interface FSMWithDatabases extends FSM {
-  readonly [DATABASES]?: Databases | null;
 }

@@ -1,5 +1,3 @@
-import type { FSM } from './fsm.ts';
-
 /** What a node needs to know about an FSM that runs in another thread; see `newWorkerFSM`. */
 export interface FSMThread {
   /** Reserves the FSM for one node. Throws if it has failed, is closed or was reserved before. */
@@ -12,16 +10,4 @@ export interface FSMThread {
   close(): Promise<void>;
   /** Ends the thread without waiting for the FSM. */
   terminate(): void;
-}
-
-const threads = new WeakMap<object, FSMThread>();
-
-/** Makes the node that runs `fsm` watch `thread`, and close it at shutdown. */
-export function setFSMThread(fsm: FSM, thread: FSMThread): void {
-  threads.set(fsm, thread);
-}
-
-/** Returns the thread of `fsm`, or `null` if it runs inline. */
-export function fsmThreadOf(fsm: unknown): FSMThread | null {
-  return threads.get(Object(fsm)) ?? null;
 }

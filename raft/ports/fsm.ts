@@ -139,13 +139,6 @@ export function isBatchingFSM(fsm: FSM): fsm is BatchingFSM {
   return hasMethod(fsm, 'applyBatch');
 }
 
-/**
- * Marks an internal FSM for which the node skips defensive copies. Such an FSM must not modify
- * entries or depend on anything that `copyLog` normalizes, and must copy what it passes to user
- * code.
- */
-export const SHARES_ENTRIES = Symbol('shares entries');
-
 /** True when `fsm` checks commands before they are proposed. */
 export function isCheckingFSM(fsm: FSM): fsm is CheckingFSM {
   return hasMethod(fsm, 'checkCommand');

@@ -1,7 +1,4 @@
-import { invalidArgument } from '../../internal/checks.ts';
 import type { ReleasableReader } from '../../internal/releasable-reader.ts';
-import type { FSM } from './fsm.ts';
-import { fsmThreadOf } from './fsm-thread.ts';
 import type { Log } from './log.ts';
 import type { SnapshotMeta, SnapshotSink } from './snapshot.ts';
 
@@ -50,55 +47,4 @@ export interface SnapshotBuilder {
   build(build: SnapshotBuild): Promise<void>;
   /** Releases the builder's resources when the node shuts down. Never rejects. */
   close(): Promise<void>;
-}
-
-/**
- * The builder of each FSM. A copy or proxy of the FSM deliberately has none, because a wrapper can
- * change the state in ways that the builder's own instance would not reproduce.
- */
-const builders = new WeakMap<object, SnapshotBuilder>();
-
-/**
- * Marks an FSM that has a builder. Copies and proxies also have this property, which is how
- * {@link assertNotWrapped} detects them.
- */
-const HAS_BUILDER = Symbol('has a snapshot builder');
-
-/** Makes the node that runs `fsm` take its snapshots with `builder`. */
-export function setSnapshotBuilder(fsm: FSM, builder: SnapshotBuilder): void {
-  builders.set(fsm, builder);
-  Reflect.defineProperty(fsm, HAS_BUILDER, { value: true, enumerable: true });
-}
-
-/** Returns the builder of `fsm`, or `null` if the node snapshots `fsm` directly. */
-export function snapshotBuilderOf(fsm: unknown): SnapshotBuilder | null {
-  return builders.get(Object(fsm)) ?? null;
-}
-
-/** Throws if `machine`, which is about to be wrapped in another FSM, uses a worker thread. */
-export function assertNoWorkerThread(name: string, machine: unknown): void {
-  if (fsmThreadOf(machine) !== null) {
-    throw invalidArgument(
-      `${name} was created by newWorkerFSM(), whose result must be passed directly to newRaft(). ` +
-        'Typed state machines and replicas cannot run in a worker thread',
-    );
-  }
-  if (snapshotBuilderOf(machine) === null) return;
-  throw invalidArgument(
-    `${name} was created by withSnapshotWorker(), whose result must be passed directly to ` +
-      "newRaft(). Call typedFSM() inside the module's factory; replicas do not support " +
-      'snapshot workers',
-  );
-}
-
-/**
- * Throws if `fsm` is a copy or proxy of an FSM with a builder. The copy has no builder, but its
- * snapshots may be correct only if no commands are applied while they are written.
- */
-export function assertNotWrapped(fsm: FSM): void {
-  if (!(HAS_BUILDER in fsm) || builders.has(fsm)) return;
-  throw invalidArgument(
-    'fsm is a copy or proxy of the result of withSnapshotWorker(), which must be passed directly ' +
-      "to newRaft(). Add wrappers inside the module's factory",
-  );
 }

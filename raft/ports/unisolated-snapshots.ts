@@ -3,8 +3,8 @@
  * `persist` has finished. A hand-written wrapper hides such an FSM from the node, but it still calls
  * the FSM's `snapshot()`. This module detects that call, whatever the wrapper does with its result.
  */
+import { capabilitiesOf } from '../fsm-capabilities.ts';
 import { checkSnapshot, type FSM, type FSMSnapshot } from './fsm.ts';
-import { snapshotBuilderOf } from './snapshot-builder.ts';
 
 /**
  * Counts the calls to a watched `snapshot()` that did not come directly from a node. All nodes
@@ -26,11 +26,11 @@ export function watchSnapshotCalls(fsm: FSM): void {
 /** Calls `fsm.snapshot()`. `isIsolated` is false if later commands could change the snapshot. */
 export async function callSnapshot(
   fsm: FSM,
-): Promise<{ snapshot: FSMSnapshot; isIsolated: boolean }> {
+): Promise<{ snapshot: FSMSnapshot; isIsolated: boolean; hasBuilder: boolean }> {
   const before = indirectCalls;
   const result = fsm.snapshot();
-  const hasBuilder = snapshotBuilderOf(fsm) !== null;
+  const hasBuilder = capabilitiesOf(fsm).builder !== null;
   if (hasBuilder) indirectCalls = before;
   const snapshot = checkSnapshot(await result);
-  return { snapshot, isIsolated: !hasBuilder && indirectCalls === before };
+  return { snapshot, hasBuilder, isIsolated: !hasBuilder && indirectCalls === before };
 }

@@ -12,10 +12,10 @@ import type { NodeState } from '../core/node-state.ts';
 import { stepMain, stepPeer } from '../core/step.ts';
 import { asError, ErrRaftShutdown, hasCode } from '../errors.ts';
 import { failureOf } from '../failure.ts';
+import type { FSMCapabilities } from '../fsm-capabilities.ts';
 import type { RaftNode } from '../node.ts';
 import type { NodeFailure } from '../node-status.ts';
 import type { ObservationData } from '../observation.ts';
-import { fsmThreadOf } from '../ports/fsm-thread.ts';
 import { sharedConsumer, supportsClose } from '../ports/transport.ts';
 import { RaftState } from '../state.ts';
 import { FsmLoop } from './fsm/fsm-loop.ts';
@@ -60,6 +60,7 @@ export class NodeRunner implements NodeContext {
   /** The dependencies as the user passed them, without wrappers. */
   readonly #userDependencies: NodeDependencies;
   readonly #runInNodeContext = captureAsyncContext();
+  readonly capabilities: FSMCapabilities;
   readonly clock: Clock;
   readonly node: NodeState;
   readonly telemetry: Telemetry;
@@ -109,6 +110,7 @@ export class NodeRunner implements NodeContext {
     owner: () => RaftNode | null,
   ) {
     const { node, telemetry, durable } = started;
+    this.capabilities = started.capabilities;
     this.durable = durable;
     this.#userDependencies = userDependencies;
     this.dependencies = { ...userDependencies, logs: new CheckedLogs(userDependencies.logs) };
@@ -178,7 +180,7 @@ export class NodeRunner implements NodeContext {
     });
     const runner = new NodeRunner(userDependencies, started, owner);
     runner.#startLoops();
-    fsmThreadOf(userDependencies.fsm)?.onFailure(runner.fail);
+    runner.capabilities.thread?.onFailure(runner.fail);
     if (userDependencies.config.restoreCommittedLogs === true) await runner.#awaitReplay();
     return runner;
   }
@@ -433,7 +435,7 @@ export class NodeRunner implements NodeContext {
       ['a snapshot transfer', this.#snapshotSender.idle()],
       ['the copy of a backup', this.restores.idle()],
     ]);
-    const thread = fsmThreadOf(fsm);
+    const { thread } = this.capabilities;
     if (thread !== null) {
       const users = Promise.allSettled(['the FSM', 'a snapshot'].map((name) => tasks.get(name)));
       tasks.set(

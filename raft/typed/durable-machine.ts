@@ -1,4 +1,4 @@
-import { TIME_SLICER, type TimeSlicer } from '../../internal/time/time-slicer.ts';
+import { declareCapabilities } from '../fsm-capabilities.ts';
 import type { DurableFSM, DurableStorage, Position } from '../ports/durable-fsm.ts';
 import type { FSMSnapshot } from '../ports/fsm.ts';
 import type { Log, MaybePromise } from '../ports/log.ts';
@@ -49,15 +49,13 @@ export interface DurableMachine<Command = unknown, Response = unknown, Item = un
  * @experimental
  */
 export class TypedDurableFSM<Command, Response, Item = unknown> implements DurableFSM {
-  /** @internal */
-  readonly [TIME_SLICER]: TimeSlicer;
   readonly #machine: DurableMachine<Command, Response, Item>;
   readonly #values: TypedValues<Command, Item>;
 
   /** @internal Use `typedFSM`. */
   constructor(machine: DurableMachine<Command, Response, Item>, codec: Codec) {
     this.#values = new TypedValues(machine, codec);
-    this[TIME_SLICER] = this.#values.slicer;
+    declareCapabilities(this, { slicer: this.#values.slicer });
     this.#machine = machine;
   }
 

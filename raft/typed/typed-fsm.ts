@@ -1,9 +1,9 @@
 import { checkMethods } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
-import { TIME_SLICER, type TimeSlicer } from '../../internal/time/time-slicer.ts';
 import { checkComponents } from '../arguments.ts';
 import type { Configuration } from '../configuration.ts';
 import { asError } from '../errors.ts';
+import { declareCapabilities } from '../fsm-capabilities.ts';
 import { type ApplyOutcome, type IndexFuture, rejectedFuture } from '../future.ts';
 import type { RaftNode } from '../node.ts';
 import type { BatchingFSM, CheckingFSM, ConfigurationStore, FSMSnapshot } from '../ports/fsm.ts';
@@ -75,15 +75,13 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
   readonly applyBatch?: BatchingFSM['applyBatch'];
   /** Set if the state machine receives configurations. */
   readonly storeConfiguration?: ConfigurationStore['storeConfiguration'];
-  /** @internal */
-  readonly [TIME_SLICER]: TimeSlicer;
   readonly #machine: TypedStateMachine<Command, Response, Item>;
   readonly #values: TypedValues<Command, Item>;
 
   /** @internal Use {@link typedFSM}. */
   constructor(machine: TypedStateMachine<Command, Response, Item>, codec: Codec) {
     this.#values = new TypedValues(machine, codec);
-    this[TIME_SLICER] = this.#values.slicer;
+    declareCapabilities(this, { slicer: this.#values.slicer });
     this.#machine = machine;
     if (machine.applyBatch !== undefined) this.applyBatch = (logs) => this.#applyBatch(logs);
     if (machine.storeConfiguration !== undefined) {

@@ -8,8 +8,8 @@ import { silentLogger } from '../../../internal/log/logger.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { nameOfEntry, reportApplyFailure } from '../../../raft/apply-failure.ts';
-import { DATABASES } from '../../../raft/durable/database.ts';
 import { positionAfter } from '../../../raft/durable/position.ts';
+import { capabilitiesOf } from '../../../raft/fsm-capabilities.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import { FsmLoop } from '../../../raft/runtime/fsm/fsm-loop.ts';
 import type { TypedLog } from '../../../raft/typed/typed-values.ts';
@@ -39,7 +39,7 @@ async function start(machines: Record<string, AnyMachine>, more?: Partial<Replic
     versionsChanged() {},
     ...more,
   });
-  const databases = fsm[DATABASES];
+  const { databases } = capabilitiesOf(fsm);
   for (const database of databases?.all ?? []) await database.open();
   return { fsm, databases, told: events, responses };
 }

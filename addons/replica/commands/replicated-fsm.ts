@@ -14,14 +14,11 @@ import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import {
   BatchApplyError,
-  DATABASES,
-  type Databases,
+  declareCapabilities,
   encodeCommand,
   inConfiguration,
   malformedCommandError,
-  SHARES_ENTRIES,
   type StateItem,
-  TIME_SLICER,
   TimeSlicer,
   wrapError,
 } from '../../../raft/internal.ts';
@@ -84,9 +81,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   /** The clock that drives key and lease expiry. */
   readonly time = new ClusterClock();
   readonly supportedVersions: VersionList;
-  readonly [SHARES_ENTRIES] = true;
-  readonly [DATABASES]: Databases | null;
-  readonly [TIME_SLICER]: TimeSlicer;
+  readonly #slicer: TimeSlicer;
   readonly #builtIn: readonly BuiltInMachine[];
   readonly #options: ReplicatedFSMOptions;
   readonly #machines: MachineSet;
@@ -104,19 +99,20 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
       (one) => one instanceof BuiltInMachine,
     );
     for (const machine of this.#builtIn) machine.time = this.time;
-    this[TIME_SLICER] = new TimeSlicer(options.clock);
+    this.#slicer = new TimeSlicer(options.clock);
     this.#snapshots = new ReplicaSnapshots({
       server: options.server,
       machines: this.#machines,
       sessions: this.#sessions,
       versions: this.#versions,
       time: this.time,
-      slicer: this[TIME_SLICER],
+      slicer: this.#slicer,
       activate: (active) => this.#activate(active),
       halt: (error) => this.#halt(error),
       replaced: () => this.#onStateReplaced(),
     });
-    this[DATABASES] = this.#snapshots.databases;
+    const { databases } = this.#snapshots;
+    declareCapabilities(this, { databases, slicer: this.#slicer, sharesEntries: true });
   }
 
   /** True while any key or lease has an expiry time. */
@@ -185,7 +181,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
 
   /** Applies a command or a configuration. */
   apply(log: Log): MaybePromise<void> {
-    return runSteps(this.#applyAll([log], new CommandRun(this.#options, this[TIME_SLICER])));
+    return runSteps(this.#applyAll([log], new CommandRun(this.#options, this.#slicer)));
   }
 
   /** Returns empty results, because callers receive responses through their sessions. */
@@ -212,7 +208,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   }
 
   *#applyBatch(logs: readonly Log[]): Steps<readonly unknown[]> {
-    const run = new CommandRun(this.#options, this[TIME_SLICER]);
+    const run = new CommandRun(this.#options, this.#slicer);
     try {
       yield* this.#applyAll(logs, run);
     } catch (thrown) {

@@ -8,7 +8,6 @@ import {
   type FSM,
   isBatchingFSM,
   isConfigurationStore,
-  SHARES_ENTRIES,
 } from '../../ports/fsm.ts';
 import { copyLog, type Log, LogType, type MaybePromise } from '../../ports/log.ts';
 
@@ -22,8 +21,10 @@ const { LogCommand, LogConfiguration } = LogType;
 export class EntryApplier {
   readonly #skipped: SkippedEntries;
   readonly #logger: Logger;
+  readonly #sharesEntries: boolean;
 
-  constructor(skipEntries: readonly string[], logger: Logger) {
+  constructor(skipEntries: readonly string[], logger: Logger, { sharesEntries = false } = {}) {
+    this.#sharesEntries = sharesEntries;
     this.#skipped = new SkippedEntries(skipEntries, logger);
     this.#logger = logger;
   }
@@ -38,7 +39,7 @@ export class EntryApplier {
   /** Applies the result of {@link selectBatch}. Synchronous if the FSM is. */
   applyBatch(fsm: BatchingFSM, batch: readonly Log[]): MaybePromise<readonly unknown[]> {
     try {
-      const responses = fsm.applyBatch(SHARES_ENTRIES in fsm ? batch : batch.map(copyLog));
+      const responses = fsm.applyBatch(this.#sharesEntries ? batch : batch.map(copyLog));
       return isPromiseLike(responses) ? this.wrapRejection(batch, responses) : responses;
     } catch (thrown) {
       throw reportApplyFailure(batch, thrown, this.#logger);

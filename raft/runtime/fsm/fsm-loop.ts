@@ -5,8 +5,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
 import { BlockStopwatch } from '../../../internal/time/block-stopwatch.ts';
-import { currentMicrotaskRun } from '../../../internal/time/microtask.ts';
-import { TimeSlices, timeSlicerOf } from '../../../internal/time/time-slicer.ts';
+import { TimeSlices } from '../../../internal/time/time-slicer.ts';
 import {
   asError,
   ErrNothingNewToSnapshot,
@@ -21,18 +20,17 @@ import {
   isBatchingFSM,
   isConfigurationStore,
 } from '../../ports/fsm.ts';
-import { fsmThreadOf } from '../../ports/fsm-thread.ts';
 import { isLogType, type Log, LogType } from '../../ports/log.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
 import type { Abortable } from '../../timeout.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
-import { BlockingLog, type FsmCall } from '../metrics/blocking-log.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { snapshotLiveFSM } from '../snapshot/persist.ts';
 import { type RestorableSnapshot, restoreFsm } from '../snapshot/restore-fsm.ts';
 import { type CapturedState, StateEpoch } from '../snapshot/snapshot-build.ts';
 import { BarrierReads } from './barrier-reads.ts';
+import { CallTimer } from './call-timer.ts';
 import { EntryApplier } from './entry-applier.ts';
 
 const { LogCommand, LogBarrier, LogConfiguration } = LogType;
@@ -66,15 +64,6 @@ interface IndexWaiter {
   readonly index: number;
   readonly wake: () => void;
   readonly fail: (error: Error) => void;
-}
-
-function callThatApplied(applied: Log | readonly Log[]): FsmCall {
-  if ('index' in applied) {
-    const method = applied.type === LogConfiguration ? 'storeConfiguration' : 'apply';
-    return { method, index: applied.index };
-  }
-  const index = applied[0]?.index ?? 0;
-  return { method: 'applyBatch', index, 'last-index': applied.at(-1)?.index ?? index };
 }
 
 /** Callers waiting for the FSM to apply an index. */
@@ -124,9 +113,7 @@ export class FsmLoop {
   readonly #applier: EntryApplier;
   /** Keeps a slow FSM from delaying heartbeats (invariant 14: bound queues and long tasks). */
   readonly #slices: TimeSlices;
-  readonly #blocking: BlockingLog;
-  /** When the latest call to the FSM finished. */
-  #calledMs = Number.NEGATIVE_INFINITY;
+  readonly #timer: CallTimer;
   /** Pending from the end of a run that used up its time slice until timers and I/O have run. */
   #yielding: Promise<void> | null = null;
   #epoch: StateEpoch;
@@ -159,18 +146,18 @@ export class FsmLoop {
     onProgress: () => void,
     restored: SnapshotIdentity | null = null,
   ) {
-    const { node, dependencies, telemetry } = context;
+    const { node, dependencies, capabilities, telemetry } = context;
     this.#context = context;
     this.#readAhead = new ReadAhead(context.entries, dependencies.limits);
     this.#onProgress = onProgress;
     this.#fsm = dependencies.fsm;
-    this.#isInThread = fsmThreadOf(dependencies.fsm) !== null;
+    this.#isInThread = capabilities.thread !== null;
     this.barrierReads = new BarrierReads(context);
     this.#maxBatch = dependencies.config.maxAppendEntries;
     this.#logger = node.logger;
     this.#telemetry = telemetry;
     this.#slices = new TimeSlices(context.clock);
-    this.#blocking = new BlockingLog(node.logger, dependencies.config.leaderLeaseTimeout);
+    this.#timer = new CallTimer(context);
     this.#enqueued = node.lastApplied;
     this.#finished = node.snapshotIndex;
     this.#replayedTo = node.lastApplied;
@@ -180,7 +167,11 @@ export class FsmLoop {
       this.#lastTerm = node.snapshotTerm;
     }
     this.#epoch = new StateEpoch(restored);
-    this.#applier = new EntryApplier(dependencies.config.skipEntries ?? [], node.logger);
+    this.#applier = new EntryApplier(
+      dependencies.config.skipEntries ?? [],
+      node.logger,
+      capabilities,
+    );
     this.#telemetry.fsmThreadSaturation?.sleeping();
     if (this.#finished < this.#enqueued) this.#start();
   }
@@ -241,9 +232,7 @@ export class FsmLoop {
       this.#epoch.end(new RaftError('ERR_SNAPSHOT_CANCELLED', CANCELED_BY_RESTORE));
       const opened = await open();
       await restoreFsm(sources, opened);
-      if (this.#blocking.isTooLong(stopwatch.longestMs)) {
-        this.#blocking.warn({ method: 'restore', index }, stopwatch.longestMs, clock.monotonicMs());
-      }
+      this.#timer.restored(index, stopwatch.longestMs);
       await commit();
       this.#epoch = new StateEpoch({ id: opened.meta.id, index, term });
       this.#isRestoring = false;
@@ -305,12 +294,13 @@ export class FsmLoop {
   /** Stops applying. Resolves when the call in progress has returned. */
   stop(reason: Error): Promise<void> {
     this.#stopped ??= reason;
-    fsmThreadOf(this.#fsm)?.stop();
+    const { thread, slicer } = this.#context.capabilities;
+    thread?.stop();
     this.#epoch.end(ErrRaftShutdown);
     this.#indexWaiters.failAll(ErrRaftShutdown);
     for (const { drop } of this.#tasks.drain()) drop(ErrRaftShutdown);
     const stopped = this.barrierReads.stop(this.#run);
-    timeSlicerOf(this.#fsm)?.cancelUntil(stopped, ErrRaftShutdown);
+    slicer?.cancelUntil(stopped, ErrRaftShutdown);
     return stopped;
   }
 
@@ -339,7 +329,7 @@ export class FsmLoop {
         if (task !== undefined && task.after() <= this.#finished) {
           this.#tasks.shift();
           await task.run();
-          this.#calledMs = this.#context.clock.monotonicMs();
+          this.#timer.endedMs = this.#context.clock.monotonicMs();
           // A failed restore leaves this flag set. The state is then unknown, so stop applying
           // entries.
           if (this.#isRestoring) this.#stopped ??= ErrRaftShutdown;
@@ -353,7 +343,7 @@ export class FsmLoop {
         if (this.#finished === this.#enqueued && this.#tasks.at(0) === undefined) break;
         if (this.#slices.isDue) await this.#slices.next();
       }
-      if (this.#stopped === null && this.#slices.isDueAt(this.#calledMs)) this.#delayNextRun();
+      if (this.#stopped === null && this.#slices.isDueAt(this.#timer.endedMs)) this.#delayNextRun();
     } catch (error) {
       this.#stopped ??= asError(error);
       this.#context.fail(asError(error));
@@ -453,32 +443,18 @@ export class FsmLoop {
     if (wanted.length === 0) return this.#finishBatch(logs, [], []);
     const startMs = this.#context.clock.monotonicMs();
     const finish = (results: readonly unknown[]): undefined => {
-      this.#telemetry.appliedBatch(wanted.length, logs.length, this.#calledMs - startMs);
+      this.#telemetry.appliedBatch(wanted.length, logs.length, this.#timer.endedMs - startMs);
       return this.#finishBatch(logs, wanted, results);
     };
     const results = this.#applier.applyBatch(fsm, wanted);
-    const isBlocking = this.#returned(wanted, startMs);
+    const isBlocking = this.#timer.returned(wanted, startMs);
     if (!isPromiseLike(results)) return finish(results);
-    const endWatch = this.#watchSlices(wanted);
+    const endWatch = this.#timer.watchSlices(wanted);
     const isCovered = isBlocking || endWatch !== undefined;
-    return this.#whenResolved(results, wanted, startMs, isCovered, (resolved) => {
+    return this.#timer.whenResolved(results, wanted, startMs, isCovered, (resolved) => {
       endWatch?.();
       return finish(resolved);
     });
-  }
-
-  /** Times each slice of an async batch, because a replica yields. Call the result at the end. */
-  #watchSlices(batch: readonly Log[]): (() => void) | undefined {
-    const slicer = timeSlicerOf(this.#fsm);
-    if (slicer === null) return undefined;
-    const stopwatch = new BlockStopwatch(() => this.#context.clock.monotonicMs());
-    slicer.batchStopwatch = stopwatch;
-    stopwatch.enter();
-    return () => {
-      stopwatch.leave();
-      if (!this.#blocking.isTooLong(stopwatch.longestMs)) return;
-      this.#blocking.warn(callThatApplied(batch), stopwatch.longestMs, this.#calledMs);
-    };
   }
 
   #finishBatch(
@@ -511,51 +487,22 @@ export class FsmLoop {
         return this.#slices.next().then(() => this.#applyFrom(logs, at));
       const startMs = nowMs;
       const response = this.#applier.applyOne(this.#fsm, log);
-      const isBlocking = this.#returned(log, startMs);
+      const isBlocking = this.#timer.returned(log, startMs);
       if (isPromiseLike(response)) {
         const applied = (value: unknown): Promise<void> | undefined => {
-          this.#measure(log, this.#calledMs - startMs);
+          this.#measure(log, this.#timer.endedMs - startMs);
           this.#advance(log, value);
-          return this.#applyFrom(logs, at + 1, this.#calledMs);
+          return this.#applyFrom(logs, at + 1, this.#timer.endedMs);
         };
-        return this.#whenResolved(response, log, startMs, isBlocking, applied);
+        return this.#timer.whenResolved(response, log, startMs, isBlocking, applied);
       }
       // One entry's end is the next one's start, so the clock is read once per entry.
-      nowMs = this.#calledMs;
+      nowMs = this.#timer.endedMs;
       this.#measure(log, nowMs - startMs);
       this.#advance(log, response);
     }
     this.#finish(this.#finished);
     return undefined;
-  }
-
-  /** Notes that the FSM has held the thread since `startMs`. Returns true if that was too long. */
-  #returned(applied: Log | readonly Log[], startMs: number): boolean {
-    this.#calledMs = this.#context.clock.monotonicMs();
-    const blockedMs = this.#calledMs - startMs;
-    if (!this.#blocking.isTooLong(blockedMs)) return false;
-    this.#blocking.warn(callThatApplied(applied), blockedMs, this.#calledMs);
-    return true;
-  }
-
-  /**
-   * Continues after an async call. Its whole duration counts as blocking only if it never waited.
-   *
-   * @param isCovered true if the call has been reported already, or is timed separately
-   */
-  #whenResolved<T>(
-    result: PromiseLike<T>,
-    applied: Log | readonly Log[],
-    startMs: number,
-    isCovered: boolean,
-    next: (value: T) => Promise<void> | undefined,
-  ): Promise<void> {
-    const run = currentMicrotaskRun();
-    return Promise.resolve(result).then((value) => {
-      if (run.isOver || isCovered) this.#calledMs = this.#context.clock.monotonicMs();
-      else this.#returned(applied, startMs);
-      return next(value);
-    });
   }
 
   #measure(log: Log, durationMs: number): void {

@@ -68,7 +68,8 @@ export class Requests {
     const future = new EntryFuture<Response>(this.#context.clock, 'paced-by-operation');
     const { fsm, config } = this.#context.dependencies;
     if (type === LogType.LogCommand) {
-      const error = commandError(fsm, { data, extensions }, config.maxCommandSize);
+      const { sharesEntries } = this.#context.capabilities;
+      const error = commandError(fsm, { data, extensions }, config.maxCommandSize, sharesEntries);
       if (error !== null) future.rejected(error);
     }
     if (!future.isSettled && !this.#rejectIfStoppedOrAborted(future, signal)) {

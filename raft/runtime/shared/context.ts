@@ -1,6 +1,7 @@
 import type { Clock } from '../../../internal/time/clock.ts';
 import type { MainInput, PeerInput } from '../../core/input.ts';
 import type { NodeState } from '../../core/node-state.ts';
+import type { FSMCapabilities } from '../../fsm-capabilities.ts';
 import type { Entries } from '../log/entries.ts';
 import type { Watchdog } from '../log/watchdog.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
@@ -12,6 +13,8 @@ import type { Published } from './published.ts';
 /** State shared by the components of a running node. `NodeRunner` passes itself to each one. */
 export interface NodeContext {
   readonly dependencies: NodeDependencies;
+  /** The description of `dependencies.fsm`. */
+  readonly capabilities: FSMCapabilities;
   /** The core's state. Only the main loop may change the term, vote and log. */
   readonly node: NodeState;
   readonly clock: Clock;

@@ -7,12 +7,7 @@ import {
   readCheckpoint,
   requireFullSnapshot,
 } from '../../durable/checkpoint-format.ts';
-import {
-  DATABASES,
-  type Database,
-  type Databases,
-  type FSMWithDatabases,
-} from '../../durable/database.ts';
+import type { Database, Databases } from '../../durable/database.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotIdentity, SnapshotStore } from '../../ports/snapshot.ts';
@@ -52,8 +47,12 @@ export class DurableState {
   }
 
   /** Returns `null` for a purely in-memory FSM. */
-  static of(fsm: FSMWithDatabases, clock: Clock, logger: Logger): DurableState | null {
-    const databases = fsm[DATABASES] ?? null;
+  static of(
+    fsm: FSM,
+    databases: Databases | null,
+    clock: Clock,
+    logger: Logger,
+  ): DurableState | null {
     for (const database of databases?.all ?? []) {
       database.watch = (method, call) => {
         const warn = () => logger.warn({ method, ms: SLOW_MS }, `still waiting for ${database}`);

@@ -5,7 +5,6 @@ import { assertBytes } from '../../../internal/validators.ts';
 import { asError, throwIfError } from '../../errors.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
-import { snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
 import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
 
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
@@ -176,9 +175,9 @@ export async function snapshotLiveFSM(
   stopSignal: AbortSignal,
   logger?: Logger,
 ): Promise<FSMSnapshot> {
-  const { snapshot, isIsolated } = await callSnapshot(fsm);
+  const { snapshot, isIsolated, hasBuilder } = await callSnapshot(fsm);
   if (isIsolated) return snapshot;
-  if (snapshotBuilderOf(fsm) === null) {
+  if (!hasBuilder) {
     const reason =
       'the FSM passed to newRaft() wraps the result of withSnapshotWorker(); ' +
       "add the wrapper inside the module's factory instead";

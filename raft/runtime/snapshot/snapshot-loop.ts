@@ -17,7 +17,7 @@ import { SettableFuture, type SnapshotFuture } from '../../future.ts';
 import type { SnapshotFailure } from '../../node-status.ts';
 import type { ClosableReader } from '../../ports/snapshot.ts';
 import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../ports/snapshot.ts';
-import { type SnapshotBuilder, snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
+import type { SnapshotBuilder } from '../../ports/snapshot-builder.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { BuildVerifier, NOT_VERIFIED } from './build-verifier.ts';
@@ -90,7 +90,7 @@ export class SnapshotLoop {
   ) {
     this.#context = context;
     this.#full = full;
-    this.#builder = snapshotBuilderOf(context.dependencies.fsm);
+    this.#builder = context.capabilities.builder;
     this.#fsm = fsm;
     this.#compactLog = compactLog;
     this.#verifier = this.#builder && new BuildVerifier(context, fsm, this.#builder);

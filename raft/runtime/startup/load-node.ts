@@ -2,9 +2,8 @@ import { invalidConfig } from '../../../internal/checks.ts';
 import { clockOf, loggerOf, randomOf } from '../../config.ts';
 import { formatServers } from '../../configuration.ts';
 import { NodeState } from '../../core/node-state.ts';
-import { fsmThreadOf } from '../../ports/fsm-thread.ts';
+import { assertNotWrapped, capabilitiesOf, type FSMCapabilities } from '../../fsm-capabilities.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
-import { assertNotWrapped, snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
 import { supportsPreVote } from '../../ports/transport.ts';
 import { CheckedLogs, withStoreTimeout } from '../log/checked-stores.ts';
 import { startTelemetry, type Telemetry } from '../metrics/telemetry.ts';
@@ -16,6 +15,7 @@ import { readRecoveredState } from './recovery.ts';
 /** A node that has been loaded from its stores but is not running yet. */
 export interface LoadedNode {
   readonly node: NodeState;
+  readonly capabilities: FSMCapabilities;
   readonly telemetry: Telemetry;
   readonly durable: DurableState | null;
   /** The snapshot that the node started from. */
@@ -26,8 +26,9 @@ export interface LoadedNode {
 export async function loadNode(dependencies: NodeDependencies): Promise<LoadedNode> {
   const { config, trans } = dependencies;
   assertNotWrapped(dependencies.fsm);
-  fsmThreadOf(dependencies.fsm)?.claim();
-  if (config.noSnapshotRestoreOnStart && snapshotBuilderOf(dependencies.fsm) !== null) {
+  const capabilities = capabilitiesOf(dependencies.fsm);
+  capabilities.thread?.claim();
+  if (config.noSnapshotRestoreOnStart && capabilities.builder !== null) {
     throw invalidConfig(
       'noSnapshotRestoreOnStart cannot be combined with withSnapshotWorker(): a snapshot worker ' +
         'can only rebuild state that comes entirely from snapshots and the log',
@@ -43,7 +44,7 @@ export async function loadNode(dependencies: NodeDependencies): Promise<LoadedNo
   const clock = clockOf(config);
   const withTimeout = <S extends object>(store: S): S =>
     withStoreTimeout(store, clock, diskTimeoutMs(config));
-  const durable = DurableState.of(dependencies.fsm, clock, logger);
+  const durable = DurableState.of(dependencies.fsm, capabilities.databases, clock, logger);
   const initial = await readRecoveredState({
     ...dependencies,
     isOneStore: Object.is(dependencies.logs, dependencies.stable),
@@ -63,5 +64,5 @@ export async function loadNode(dependencies: NodeDependencies): Promise<LoadedNo
   );
   const coreConfig = coreConfigOf(config, preVote, dependencies.limits);
   const node = new NodeState(self, coreConfig, randomOf(config), logger, initial);
-  return { node, telemetry, durable, snapshot: initial.snapshot };
+  return { node, capabilities, telemetry, durable, snapshot: initial.snapshot };
 }

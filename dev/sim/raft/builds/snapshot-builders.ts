@@ -1,5 +1,5 @@
 import type { Random } from '../../../../internal/random.ts';
-import { setSnapshotBuilder } from '../../../../raft/ports/snapshot-builder.ts';
+import { declareCapabilities } from '../../../../raft/fsm-capabilities.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
@@ -38,7 +38,9 @@ export class SnapshotBuilders {
       this.counts.set(event, (this.counts.get(event) ?? 0) + 1);
     });
     this.#monitors.set(node.id, monitor);
-    setSnapshotBuilder(fsm, new SimSnapshotBuilder(node, process, this.#random, monitor));
+    declareCapabilities(fsm, {
+      builder: new SimSnapshotBuilder(node, process, this.#random, monitor),
+    });
     const logger = monitor.watchLogger(node.newLogger(process));
     return { ...dependencies, config: { ...config, logger } };
   }

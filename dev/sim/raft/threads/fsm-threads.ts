@@ -1,5 +1,5 @@
 import type { Random } from '../../../../internal/random.ts';
-import { setFSMThread } from '../../../../raft/ports/fsm-thread.ts';
+import { declareCapabilities } from '../../../../raft/fsm-capabilities.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
@@ -59,7 +59,7 @@ export class FSMThreads {
     const application = new ThreadedApplication({ cluster, node, process, fsm, random, monitor });
     this.#byNode.set(node.id, { application, monitor });
     const { worker } = application;
-    setFSMThread(worker, worker);
+    declareCapabilities(worker, { thread: worker });
     return { ...dependencies, fsm: worker };
   }
 }
