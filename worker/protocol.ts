@@ -56,7 +56,7 @@ export interface RestoreRequest {
 }
 
 /** The outcome of a {@link HostRequest}. `index` identifies the entry on which `apply` failed. */
-export type HostResponse =
+type HostResponse =
   | { readonly results: readonly EncodedValue[] }
   | { readonly error: EncodedValue; readonly index?: number };
 
