@@ -46,6 +46,14 @@ it.each<[string, (store: StableStore) => unknown]>([
   expect(await withStore(directory, loadID)).not.toBe(oldID);
 });
 
+it("leaves a state machine's own files in place, and says to move them", async () => {
+  const directory = await temporaryDirectory(onTestFinished);
+  await withStore(directory, loadID);
+  await writeFile(join(directory, 'state.db'), 'rows');
+  expect((await quorateWithInput([], 'reset', directory)).out).toContain('keeps its own files');
+  expect(await readdir(directory)).toContain('state.db');
+});
+
 it('moves nothing if the store is empty', async () => {
   const directory = await temporaryDirectory(onTestFinished);
   await withStore(directory, () => {});

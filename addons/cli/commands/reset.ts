@@ -33,6 +33,9 @@ const NEXT_STEP =
   `Continue with the runbook that you are following, or with ${RUNBOOKS.reset}`;
 const IF_LAST_COPY = `if no server has data left, do not start this one yet: follow ${RUNBOOKS.allDataLost}`;
 const OTHER_MAPS = 'if the server has a durableMap outside this directory, rerun with --map';
+const OWN_FILES =
+  'if your state machine keeps its own files, such as a database, move them aside before you ' +
+  'start this server';
 const MAKE_ROOM =
   'if the disk cannot hold a second copy, move `aside` to another disk before you start this server';
 const DELETE_WHEN_REPLICATED = `once "${QUORATE} status" reports HEALTHY, delete the moved data, and nothing else in \`aside\``;
@@ -114,7 +117,7 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
   const cleanup = moved.length > 0 ? [deletion] : [];
   const warnings = isReplica ? [] : [NEW_ID_ADVICE];
   if (acceptDataLoss !== '') warnings.push(IF_LAST_COPY);
-  const steps = [...warnings, ...preparation, NEXT_STEP, ...cleanup];
+  const steps = [...warnings, OWN_FILES, ...preparation, NEXT_STEP, ...cleanup];
   for (const line of [`ok: ${reason}`, ...moved]) terminal.print(printable(line));
   for (const step of steps) terminal.print(labelAdvice(step));
   await warnIfRootOwned(directory, terminal);
