@@ -126,7 +126,9 @@ export interface Config {
   /**
    * Skips restoring the latest snapshot at startup, for an FSM that persists its own state. The FSM
    * is still restored if the previous run stopped in the middle of a restore. To make that
-   * possible, a leader with no snapshot takes one before `restore()`. Default: false.
+   * possible, a leader with no snapshot takes one before `restore()`. The node cannot tell whether the
+   * FSM's files match its log, so the FSM must make the checks listed in
+   * `docs/guides/worker-threads.md`. Default: false.
    */
   noSnapshotRestoreOnStart: boolean;
   /**

@@ -1,12 +1,15 @@
 /** Runs the SQLite example of `docs/guides/worker-threads.md` as a cluster with default timeouts. */
-import { rm, stat, writeFile } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
+import { quorateWithInput } from '../fixtures/admin/admin-cluster.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
 import { killChildren, type Program, startProgram } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { Writers } from '../processes/cluster/writers.ts';
-import { HAS_SQLITE, sqliteProject } from './sqlite-guide.ts';
+import { guideProject, HAS_SQLITE } from './worker-guide-project.ts';
 
 const DATABASE_MB = 200;
 const SLOW_STATEMENT_MS = 10_000;
@@ -27,11 +30,13 @@ const SERVER = `
     execute,
     query,
     id: () => id,
+    clusterID: () => raft.clusterID(),
     bootstrap: (servers) => raft.bootstrapCluster({ servers }),
     isLeader: () => raftStateToString(raft.state()) === 'Leader',
     term: () => raft.currentTerm(),
     readIndex: () => raft.readIndex(),
     addVoter: (id, address) => raft.addVoter(id, address, 0, 0),
+    addNonvoter: (id, address) => raft.addNonvoter(id, address, 0, 0),
     removeServer: (id) => raft.removeServer(id, 0, 0),
     async queryAt(index, sql) {
       await raft.waitForApplied(index);
@@ -80,11 +85,34 @@ class Server {
     this.#httpAddress = httpAddress;
   }
 
-  async start(): Promise<void> {
+  spawn(): Program {
     const args = [this.#name, this.directory, this.address, this.#httpAddress];
     this.#program = startProgram(join(this.#project, 'server.js'), args);
-    await this.#program.waitForOutput('listening');
+    return this.#program;
+  }
+
+  async start(): Promise<void> {
+    await this.spawn().waitForOutput('listening');
     this.id = await this.request('id');
+  }
+
+  get databaseMB(): number {
+    const path = join(this.directory, 'sqlite-scratch/scratch.db');
+    return (statSync(path, { throwIfNoEntry: false })?.size ?? 0) / 1e6;
+  }
+
+  /** Kills the server once it has written a part of the database. */
+  async killDuringRestore(): Promise<void> {
+    const isPartial = (sizeMB: number) => sizeMB > 1 && sizeMB < DATABASE_MB;
+    while (!isPartial(this.databaseMB) && !this.#program?.hasExited) await sleep(1);
+    await this.kill();
+    expect(this.databaseMB).toSatisfy(isPartial);
+  }
+
+  /** Runs a CLI subcommand on the stopped server's directory. */
+  async runCLI(subcommand: string, ...flags: string[]): Promise<void> {
+    const { code, out, err } = await quorateWithInput([], subcommand, this.directory, ...flags);
+    expect(code, out + err).toBe(0);
   }
 
   async kill(): Promise<void> {
@@ -162,6 +190,11 @@ class Cluster {
     return server.request('queryAt', index, sql);
   }
 
+  async expectRows(sql: string, rows: unknown): Promise<void> {
+    for (const server of this.servers)
+      expect(await this.query(server, sql), server.id).toEqual(rows);
+  }
+
   async verify(writers: Writers<Server>, table: string, acknowledged?: string[]): Promise<void> {
     for (const server of this.servers) {
       const readKeys = async () =>
@@ -181,11 +214,63 @@ async function runSlowStatement(leader: Server): Promise<number> {
   }
 }
 
-it('applies each acknowledged write once through a slow statement, crashes, a join and a restore', async ({
+/** Kills a follower as it restores at startup, and then the leader as it restores a backup. */
+async function interruptRestores(cluster: Cluster): Promise<void> {
+  const follower = await cluster.follower();
+  await follower.kill();
+  follower.spawn();
+  await follower.killDuringRestore();
+  await follower.start();
+
+  // Nothing is written after this backup, so the state is the same whether or not it takes effect.
+  const leader = await cluster.leader();
+  await leader.request('readIndex');
+  await leader.request('snapshot');
+  await Promise.all([
+    expect(leader.request('restore')).rejects.toThrow(),
+    leader.killDuringRestore(),
+  ]);
+  await leader.start();
+}
+
+/** Recovers from one server, then resets the others and kills each as it installs the snapshot. */
+async function recoverFromQuorumLoss(cluster: Cluster): Promise<void> {
+  const survivor = await cluster.leader();
+  const clusterID = await survivor.request<string>('clusterID');
+  await Promise.all(cluster.servers.map((server) => server.kill()));
+  await survivor.runCLI('recover', '--yes');
+  await survivor.start();
+  for (const server of cluster.servers.filter((one) => one !== survivor)) {
+    await server.runCLI('reset', '--accept-data-loss', clusterID);
+    await server.start();
+    const leader = await cluster.leader();
+    await Promise.all([
+      leader.request('addNonvoter', server.id, server.address),
+      server.killDuringRestore(),
+    ]);
+    await server.start();
+    await cluster.query(server, 'SELECT 1');
+    await leader.request('addVoter', server.id, server.address);
+  }
+}
+
+/** Resets every server and bootstraps a new cluster, whose indexes start again at 1. */
+async function startOver(cluster: Cluster): Promise<void> {
+  const first = await cluster.leader();
+  const clusterID = await first.request<string>('clusterID');
+  await Promise.all(cluster.servers.map((server) => server.kill()));
+  for (const server of cluster.servers)
+    await server.runCLI('reset', '--accept-data-loss', clusterID);
+  await Promise.all(cluster.servers.map((server) => server.start()));
+  const members = cluster.servers.map(({ id, address }) => ({ id, address }));
+  await first.request('bootstrap', members);
+}
+
+it('applies each acknowledged write once through crashes, restores, a recovery and a reset', async ({
   skip,
 }) => {
   skip(!HAS_SQLITE, 'needs node:sqlite');
-  const project = sqliteProject();
+  const project = guideProject();
   onTestFinished(async () => {
     await killChildren();
     await rm(project, { recursive: true, force: true });
@@ -233,8 +318,7 @@ it('applies each acknowledged write once through a slow statement, crashes, a jo
   await leader.request('addVoter', joined.id, joined.address);
   await cluster.verify(early, 'early');
   expect(joined.log).toMatch(/installed remote snapshot/i);
-  const { size } = await stat(join(joined.directory, 'state.db'));
-  expect(size).toBeGreaterThanOrEqual(DATABASE_MB * 1e6);
+  expect(joined.databaseMB).toBeGreaterThanOrEqual(DATABASE_MB);
 
   // A restore under load keeps the writes before the backup, and discards those after it.
   const backedUp = [...early.acknowledged.keys()];
@@ -258,8 +342,20 @@ it('applies each acknowledged write once through a slow statement, crashes, a jo
     (SELECT count(*) FROM filler) AS filler, (SELECT * FROM pragma_integrity_check) AS integrity`;
   const expected = await (await cluster.leader()).request('query', summary);
   expect(expected).toMatchObject([{ discarded: 0, filler: DATABASE_MB * 100, integrity: 'ok' }]);
-  for (const server of cluster.servers)
-    expect(await cluster.query(server, summary)).toEqual(expected);
+  await cluster.expectRows(summary, expected);
+
+  await interruptRestores(cluster);
+  await cluster.expectRows(summary, expected);
+
+  await recoverFromQuorumLoss(cluster);
+  await (await cluster.leader()).request('execute', `CREATE TABLE recovered AS SELECT 1 AS n`);
+  await cluster.expectRows('SELECT n FROM recovered', [{ n: 1 }]);
+  await cluster.expectRows(summary, expected);
+
+  await startOver(cluster);
+  await (await cluster.leader()).request('execute', 'CREATE TABLE fresh (key)');
+  await cluster.expectRows('SELECT name FROM sqlite_schema', [{ name: 'fresh' }]);
+
   const writes = early.acknowledged.size + late.acknowledged.size;
-  console.log(`${writes} writes, ${size} bytes, slowest statement ${Math.round(slowMs)} ms`);
+  console.log(`${writes} writes, slowest statement ${Math.round(slowMs)} ms`);
 });

@@ -1,22 +1,18 @@
-import { execFile } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { HAS_SQLITE, sqliteProject } from './sqlite-guide.ts';
+import { quorateWithInput } from '../fixtures/admin/admin-cluster.ts';
+import { guideProject, HAS_SQLITE, runNode } from './worker-guide-project.ts';
 
 /** Calls the FSM as a node would, so that each test controls the order of the calls. */
 const PRELUDE = `
   import assert from 'node:assert/strict';
-  import { mkdirSync } from 'node:fs';
+  import * as fs from 'node:fs';
   import createDatabase from './sqlite-fsm.js';
 
-  function open(directory, snapshotIndex = 0) {
-    mkdirSync(directory, { recursive: true });
-    return createDatabase({ directory, snapshotIndex });
-  }
-  const apply = (fsm, index, sql) =>
-    fsm.apply({ index, data: Buffer.from(JSON.stringify({ sql, parameters: [] })) });
+  const open = (directory) => createDatabase({ directory });
+  const apply = (fsm, sql) =>
+    fsm.apply({ data: Buffer.from(JSON.stringify({ sql, parameters: [] })) });
   const count = (fsm) => fsm.query('SELECT count(*) AS n FROM t', [])[0].n;
   async function persist(snapshot) {
     const chunks = [];
@@ -26,99 +22,122 @@ const PRELUDE = `
   }
   const INSERT = 'INSERT INTO t (value) VALUES (1)';
   let fsm = open('a');
-  apply(fsm, 10, 'CREATE TABLE t (id INTEGER PRIMARY KEY, value)');
-  apply(fsm, 11, INSERT);
+  apply(fsm, 'CREATE TABLE t (id INTEGER PRIMARY KEY, value)');
+  apply(fsm, INSERT);
 `;
 
 let cwd = '';
 beforeEach(({ skip }) => {
-  cwd = sqliteProject();
+  cwd = guideProject();
   skip(!HAS_SQLITE, 'needs node:sqlite');
 });
 afterEach(() => rm(cwd, { recursive: true, force: true }));
 
-async function run(...args: string[]): Promise<string> {
-  const env = { ...process.env, FORCE_COLOR: undefined };
-  return (await promisify(execFile)(process.execPath, args, { cwd, env })).stdout;
-}
-
+const run = (...args: string[]) => runNode(cwd, args);
 const runScript = (script: string) => run('--input-type=module', '--eval', PRELUDE + script);
 
-it('prints the documented totals, and rebuilds a missing database', async () => {
+it('prints the documented totals, and starts empty after a reset and a new bootstrap', async () => {
   await run('bootstrap.js');
   expect(await run('sqlite-main.js')).toBe('5\n');
   expect(await run('sqlite-main.js')).toBe('10\n');
-  await rm(join(cwd, 'data/state.db'));
-  expect(await run('sqlite-main.js')).toBe('15\n');
+
+  const reset = (...flags: string[]) =>
+    quorateWithInput([], 'reset', join(cwd, 'data'), '--copy', ...flags);
+  const clusterID = /--accept-data-loss\s+(\S+)/.exec((await reset()).err)?.[1] ?? '';
+  expect(await reset('--accept-data-loss', clusterID)).toMatchObject({ code: 0 });
+  await run('bootstrap.js');
+  expect(await run('sqlite-main.js')).toBe('5\n');
 });
 
-it('skips replayed entries, and takes no snapshot until the replay has caught up', async () => {
+it('ignores the journal of an interrupted restore, and deletes no other files', async () => {
   await runScript(`
+    import { DatabaseSync } from 'node:sqlite';
+    const backup = await persist(fsm.snapshot());
+    const imported = new DatabaseSync('import.db');
+    imported.exec('CREATE TABLE other (n); PRAGMA synchronous = OFF; BEGIN; PRAGMA user_version = 1');
     fsm.close();
-    fsm = open('a');
-    assert.throws(() => fsm.snapshot(), /ahead of Raft/);
-    apply(fsm, 11, INSERT);
+    fs.copyFileSync('import.db-journal', fsm.path + '-journal');
+    fs.writeFileSync(fsm.path + '.backup', 'mine');
+    await fsm.restore(backup);
     assert.equal(count(fsm), 1);
-    fsm.snapshot().release();
     fsm.close();
-    open('a', 11).snapshot();
+    assert.throws(() => count(open('a')), /no such table/);
+    assert.ok(fs.existsSync(fsm.path + '.backup'));
   `);
 });
 
-it('keeps later commands out of a snapshot, and applies lower indexes after restoring it', async () => {
+it('keeps other processes away from a database that is in use', async () => {
+  await runScript(`
+    import { execFileSync } from 'node:child_process';
+    import { newLMDBStore } from 'quorate/store/lmdb';
+    const evaluate = (code) => execFileSync(process.execPath, ['-e', code, fsm.path], { stdio: 'pipe' });
+    const read = "new (require('node:sqlite').DatabaseSync)(process.argv[1]).exec('SELECT * FROM t')";
+    const backup = await persist(fsm.snapshot());
+    assert.throws(() => evaluate(read), /database is locked/);
+    await fsm.restore(backup);
+    const store = await newLMDBStore('a/raft');
+    const start = "import('./sqlite-node.js').then(({ startNode }) => startNode('a', 'a'))";
+    assert.throws(() => evaluate(start), /ERR_STORE_LOCKED/);
+    assert.throws(() => evaluate(read), /database is locked/);
+    await store.close();
+  `);
+});
+
+it('keeps later commands out of a snapshot', async () => {
   await runScript(`
     const snapshot = fsm.snapshot();
     // Large enough for an automatic checkpoint.
-    apply(fsm, 12, 'INSERT INTO t (value) VALUES (zeroblob(8000000))');
+    apply(fsm, 'INSERT INTO t (value) VALUES (zeroblob(8000000))');
     assert.throws(() => fsm.snapshot(), /in progress/);
     const other = open('b');
     await other.restore(await persist(snapshot));
     assert.equal(count(other), 1);
-    apply(other, 3, INSERT);
+    apply(other, INSERT);
     assert.equal(count(other), 2);
   `);
 });
 
-it('fails a snapshot that a restore overtakes, and keeps its state if a backup is invalid', async () => {
+it('fails a snapshot that a restore overtakes, and restores again after an invalid backup', async () => {
   await runScript(`
     const backup = await persist(fsm.snapshot());
     const overtaken = fsm.snapshot();
     await fsm.checkRestore(backup);
     await assert.rejects(fsm.checkRestore([Buffer.alloc(4096)]), /not a SQLite database/);
     await fsm.restore(backup);
-    await assert.rejects(persist(overtaken), /restore replaced/);
+    await assert.rejects(persist(overtaken), /interrupted the snapshot/);
     await assert.rejects(fsm.restore([Buffer.alloc(4096, 'x')]), /not a database/);
+    await fsm.restore(backup);
     assert.equal(count(fsm), 1);
   `);
 });
 
 it('returns the error of a bad statement, but throws when the disk is full', async () => {
   await runScript(`
-    assert.match(apply(fsm, 12, 'nonsense').message, /syntax error/);
-    assert.match(apply(fsm, 13, 'INSERT OR ROLLBACK INTO t VALUES (1, 1)').message, /UNIQUE/);
-    assert.match(apply(fsm, 14, 'INSERT OR FAIL INTO t VALUES (2, 1), (1, 1)').message, /UNIQUE/);
-    assert.match(apply(fsm, 14, INSERT + '; ' + INSERT).message, /one statement/);
+    assert.match(apply(fsm, 'INSERT nonsense').message, /syntax error/);
+    assert.match(apply(fsm, 'INSERT OR ROLLBACK INTO t VALUES (1, 1)').message, /UNIQUE/);
+    assert.match(apply(fsm, 'INSERT OR FAIL INTO t VALUES (2, 1), (1, 1)').message, /UNIQUE/);
+    assert.match(apply(fsm, INSERT + '; ' + INSERT).message, /one statement/);
     assert.throws(() => fsm.query(INSERT, []), /readonly/);
     assert.equal(count(fsm), 1);
     fsm.db.exec('PRAGMA max_page_count = 10');
-    assert.throws(() => apply(fsm, 15, 'INSERT INTO t (value) VALUES (zeroblob(1000000))'), /full/);
+    assert.throws(() => apply(fsm, 'INSERT INTO t (value) VALUES (zeroblob(1000000))'), /full/);
   `);
 });
 
-it('fails a recovery while the database is ahead of the log, and recovers without it', async () => {
+it('rejects SQL that would make servers diverge, but not names that resemble it', async () => {
   await runScript(`
-    import { bootstrapCluster, defaultConfig, recoverCluster } from 'quorate';
-    import { newInmemSnapshotStore } from 'quorate/snapshot';
-    import { newInmemStore } from 'quorate/store';
-    import { newInmemTransport } from 'quorate/transport';
-    const config = { ...defaultConfig(), localID: 'a' };
-    const store = newInmemStore();
-    const [address, transport] = newInmemTransport('a');
-    const servers = [{ id: 'a', address }];
-    const rest = [store, store, newInmemSnapshotStore(), transport, { servers }];
-    await bootstrapCluster(config, ...rest);
-    fsm.close();
-    await assert.rejects(recoverCluster(config, open('a'), ...rest), /ahead of Raft/);
-    await recoverCluster(config, open('empty'), ...rest);
+    await fsm.restore(await persist(fsm.snapshot()));
+    for (const call of ['random()', "datetime('now')", 'last_insert_rowid()']) {
+      assert.match(apply(fsm, 'UPDATE t SET value = ' + call).message, /can differ/);
+    }
+    apply(fsm, 'CREATE TABLE readings (temp, date DEFAULT CURRENT_TIMESTAMP)');
+    assert.match(apply(fsm, 'INSERT INTO readings (temp) VALUES (1)').message, /can differ/);
+    assert.match(apply(fsm, 'CREATE TABLE temp.t (n)').message, /temporary/);
+    for (const sql of ['PRAGMA foreign_keys = OFF', "ATTACH 'x' AS x", 'BEGIN', 'COMMIT']) {
+      assert.match(apply(fsm, sql).message, /expected SQL/);
+      assert.throws(() => fsm.query(sql, []), /expected SQL/);
+    }
+    assert.equal(apply(fsm, "INSERT INTO readings (temp, date) VALUES (1, 'random()')").changes, 1);
+    assert.equal(count(fsm), 1);
   `);
 });
