@@ -117,3 +117,16 @@ it.each(['1.1', '1.0'])(
     expect(served).toBeLessThanOrEqual(1);
   },
 );
+
+it('keeps connections alive only up to half of the limit', async () => {
+  const app = guardedApp();
+  app.server.maxConnections = 2;
+  const request = 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n';
+  const first = await connectTo(app);
+  first.write(request);
+  expect(String(await once(first, 'data'))).toMatch(/connection: keep-alive/i);
+  const second = net.connect(Number(first.remotePort), String(first.remoteAddress));
+  onTestFinished(() => void second.destroy());
+  second.write(request);
+  expect(String(await once(second, 'data'))).toMatch(/connection: close/i);
+});

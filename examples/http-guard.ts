@@ -30,12 +30,22 @@ function maxIncomingConnections(): number {
 /** An HTTP server that limits its connections, and serves one request at a time on each. */
 export function limitedServer(serve: RequestListener): Server {
   const timeouts = { requestTimeout: REQUEST_TIMEOUT_MS, keepAliveTimeout: IDLE_TIMEOUT_MS };
+  let connections = 0;
   const server = createServer(timeouts, (request, response) => {
+    // Keep-alive connections may take only half of the limit, so that idle clients cannot lock out
+    // others. Unlike closing an idle connection, this cannot race with the client's next request.
+    if (connections > server.maxConnections / 2) response.setHeader('Connection', 'close');
     // Reject HTTP pipelining: a response has no socket while an earlier one is pending. Otherwise a
     // client could send thousands of requests without reading, and every response would be
     // buffered. Browsers, curl and fetch do not pipeline.
     if (response.socket === null) request.socket.destroy();
     else serve(request, response);
+  });
+  server.on('connection', (socket) => {
+    connections += 1;
+    socket.once('close', () => {
+      connections -= 1;
+    });
   });
   server.maxConnections = Math.min(MAX_CONNECTIONS, maxIncomingConnections());
   return server.setTimeout(IDLE_TIMEOUT_MS);

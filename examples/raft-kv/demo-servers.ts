@@ -80,6 +80,8 @@ export class RaftServers extends Servers {
       `--data=${join(this.directory, name)}`,
       `--raft=${this.address(name)}`,
       `--http=${this.httpAddress(name)}`,
+      // A short log forces a replaced server to install a snapshot.
+      '--trailing-logs=256',
       `--join=${NAMES.map((server) => this.httpAddress(server)).join(',')}`,
     ];
   }

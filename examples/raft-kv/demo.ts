@@ -49,6 +49,7 @@ async function killLeader(servers: RaftServers, load: Load): Promise<Name> {
 }
 
 async function takeSnapshot(servers: RaftServers, name: Name): Promise<void> {
+  await servers.ready(name);
   await runCLI('snapshot', servers.address(name));
   assert.doesNotMatch(servers.log(name), /main thread/);
   show('snapshot()', `${name} built a snapshot in a worker thread`);
@@ -61,10 +62,8 @@ async function replaceDisk(servers: RaftServers, name: Name): Promise<void> {
   show('loadOrCreateServerID()', `${name} lost its disk, and restarted as ${id}`);
   await servers.ready(name);
   show('removeServer()', `the leader removed ${name}'s old ID`);
-  // On an overloaded machine, a leader without a snapshot may have been elected meanwhile.
-  if (servers.log(name).includes('Installed remote snapshot')) {
-    show('FSM.restore()', `${name} installed the leader's snapshot`);
-  }
+  assert.match(servers.log(name), /Installed remote snapshot/);
+  show('FSM.restore()', `${name} installed the leader's snapshot`);
   show('addVoter()', `${name} is a voter again`);
 }
 
@@ -85,7 +84,9 @@ async function steps(servers: RaftServers): Promise<void> {
   const [summary, victim] = await Promise.all([writeAll(load), killLeader(servers, load)]);
   show('apply()', summary);
 
-  await takeSnapshot(servers, await servers.leader(otherThan(victim)));
+  // Compact both logs, so that whichever server leads must send its snapshot.
+  const survivors = NAMES.filter((name) => name !== victim);
+  await Promise.all(survivors.map((name) => takeSnapshot(servers, name)));
   await replaceDisk(servers, victim);
   await transferLeadership(servers);
 

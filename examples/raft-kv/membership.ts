@@ -68,6 +68,11 @@ export async function admit(
   const isOurs = joiner.clusterID === raft.clusterID();
   if (!isOurs && joiner.clusterID !== '') throw new Error(`${id} belongs to another cluster`);
 
+  // The joiner may be running on a copy of a live member's data, so never move a member.
+  if (servers.some((server) => server.id === id && server.address !== joiner.raftAddress)) {
+    throw new Error(`${id} is a member at another address. Stop the joiner, and reset its data`);
+  }
+
   const occupant = servers.find(({ address }) => address === joiner.raftAddress);
   if (occupant?.id === id && occupant.suffrage === ServerSuffrage.Voter) {
     return { isVoter: isCommitted, index };

@@ -1,14 +1,16 @@
 /** The command line. */
 import { parseArgs } from 'node:util';
+import { defaultConfig } from 'quorate';
 import { isAddress } from './input.ts';
 
 const USAGE = `usage: server.js [init] --data DIR --join HOST:PORT,... [options]
   init     create a new cluster and exit; run it once, on one server
   --data   the data directory
-  --join   the HTTP addresses of all servers, which may include this one
+  --join   the HTTP addresses of all servers, including this one
   --name   the prefix of this server's ID (default: node)
   --raft   this server's Raft address (default: 127.0.0.1:7001)
-  --http   this server's HTTP address (default: 127.0.0.1:8001)`;
+  --http   this server's HTTP address (default: 127.0.0.1:8001)
+  --trailing-logs  the number of log entries to keep after a snapshot (default: 10240)`;
 
 export interface Options {
   readonly isInit: boolean;
@@ -18,6 +20,7 @@ export interface Options {
   readonly httpAddress: string;
   /** The HTTP addresses of the other servers. */
   readonly peers: readonly string[];
+  readonly trailingLogs: number;
 }
 
 /** Parses the command line, or prints the usage and exits. */
@@ -31,6 +34,7 @@ export function parseOptions(): Options {
         name: { type: 'string', default: 'node' },
         raft: { type: 'string', default: '127.0.0.1:7001' },
         http: { type: 'string', default: '127.0.0.1:8001' },
+        'trailing-logs': { type: 'string' },
       },
     });
     const command = positionals.join(' ');
@@ -41,13 +45,20 @@ export function parseOptions(): Options {
       if (!isAddress(address))
         throw new Error(`"${address}" is not a host:port that peers can use`);
     }
+    // A server that lost its disk needs a peer to rejoin through, and `init` needs one to ask.
+    // Requiring our exact address keeps another spelling of it from passing as the whole list.
+    const peers = servers.filter((address) => address !== values.http);
+    if (peers.length === 0 || !servers.includes(values.http)) {
+      throw new Error(`--join must list this server as ${values.http}, and all the other servers`);
+    }
     return {
       isInit: command === 'init',
       name: values.name,
       directory: values.data,
       raftAddress: values.raft,
       httpAddress: values.http,
-      peers: servers.filter((address) => address !== values.http),
+      peers,
+      trailingLogs: Number(values['trailing-logs'] || defaultConfig().trailingLogs),
     };
   } catch (error) {
     console.error(`${error}\n${USAGE}`);

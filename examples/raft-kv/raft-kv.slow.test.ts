@@ -1,8 +1,10 @@
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { runCLI } from '../demo/run.ts';
@@ -69,6 +71,21 @@ it('rejects bad input, even on the route for forwarded writes', async () => {
   expect((await send('node1', 'PUT', '/kv/a', Uint8Array.of(0xff))).status).toBe(400);
 });
 
+it.each(['127.0.0.1:8001', 'localhost:8001'])(
+  'rejects a --join list of only itself: %s',
+  (list) => {
+    const args = [
+      fileURLToPath(SERVER),
+      'init',
+      '--data',
+      join(directory, 'alone'),
+      '--join',
+      list,
+    ];
+    expect(String(spawnSync(process.execPath, args).stderr)).toContain('--join must list');
+  },
+);
+
 it('rejects a forwarded write that was meant for another server', async () => {
   const leader = await servers.leader('node1');
   expect((await send(leader, 'POST', '/leader/apply?id=other', '[["a","b"]]')).status).toBe(503);
@@ -78,18 +95,20 @@ it.each([
   ['is not joiner', { id: 'successor', clusterID: '', lastIndex: 0 }],
   ['belongs to another cluster', { id: 'joiner', clusterID: 'other', lastIndex: 2 }],
   ['has data of unknown origin', { id: 'joiner', clusterID: '', lastIndex: 1 }],
+  ['is a member at another address', { id: 'node1', clusterID: '', lastIndex: 0 }],
 ])('evicts no member for a server that %s', async (reason, status) => {
   const httpAddress = await freeAddress();
+  const id = status.id === 'node1' ? (await servers.status('node1')).id : status.id;
   let raftAddress = '';
   const joiner = createServer((_request, response) => {
-    response.end(JSON.stringify({ ...status, raftAddress }));
+    response.end(JSON.stringify({ ...status, id, raftAddress }));
   });
   onTestFinished(() => void joiner.close());
   const { hostname, port } = new URL(`http://${httpAddress}`);
   await once(joiner.listen(Number(port), hostname), 'listening');
   await retry(async () => {
     raftAddress = servers.address((await servers.leader('node1')) === 'node2' ? 'node3' : 'node2');
-    const body = JSON.stringify({ id: 'joiner', httpAddress });
+    const body = JSON.stringify({ id: id === 'successor' ? 'joiner' : id, httpAddress });
     expect((await send('node2', 'POST', '/join', body)).text).toContain(reason);
   });
   expect(allLogs()).not.toContain('RemoveServer');

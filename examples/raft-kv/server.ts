@@ -9,7 +9,6 @@ import {
   defaultConfig,
   loadOrCreateServerID,
   newRaft,
-  tuneGC,
 } from 'quorate';
 import { serveAdmin } from 'quorate/admin';
 import { newLogger } from 'quorate/observer';
@@ -34,7 +33,7 @@ const FSM_MODULE = new URL(`./fsm${extname(import.meta.url)}`, import.meta.url);
 /** A pino logger that does not block the node if its output is slow. */
 const logger = newLogger({ level: 'INFO' });
 
-async function openComponents({ name, directory, raftAddress }: Options) {
+async function openComponents({ name, directory, raftAddress, trailingLogs }: Options) {
   const store = await newLMDBStore(join(directory, 'raft'));
   const snapshots = await newFileSnapshotStore(directory, RETAINED_SNAPSHOTS, logger);
   const transport = await newTCPTransport(
@@ -50,8 +49,7 @@ async function openComponents({ name, directory, raftAddress }: Options) {
     localID: await loadOrCreateServerID(store, name),
     // Without this, a read on a follower can wait `commitTimeout` to hear about the last commit.
     eagerCommit: true,
-    // A command can be a large batch, so keep fewer than the default 10,240 after a snapshot.
-    trailingLogs: 256,
+    trailingLogs,
     logger,
   };
   return { config, store, snapshots, transport };
@@ -116,12 +114,14 @@ async function serve(options: Options): Promise<void> {
   await store.close();
 }
 
-tuneGC();
 const options = parseOptions();
 try {
   await (options.isInit ? init(options) : serve(options));
   process.exit(0);
 } catch (error) {
   logger.error({ error }, options.isInit ? 'init failed' : 'the server stopped');
+  // `process.exit` waits for the thread pool, which never finishes if the disk is hung. This
+  // listener runs after the one that flushes the log.
+  if (!options.isInit) process.on('exit', () => process.kill(process.pid, 'SIGKILL'));
   process.exit(1);
 }

@@ -6,6 +6,8 @@ import { callPeer, HTTPError, NOT_APPLIED, OUTCOME_UNKNOWN } from './http.ts';
 
 export const REQUEST_TIMEOUT_MS = 5000;
 const RETRY_INTERVAL_MS = 50;
+/** Leaves a read enough time to try the next leader if this one is frozen. */
+const READ_INDEX_TIMEOUT_MS = 1000;
 
 /** The parts of one running server. */
 export interface Service {
@@ -70,6 +72,8 @@ export async function applyAsLeader(
   const future = raft.apply(encodeCommand({ type: 'write', changes }), { signal });
   const error = await future.error();
   if (error === null) return { index: future.index() };
+  if (error.code === 'ERR_COMMAND_TOO_LARGE') throw new HTTPError(413, error.message);
+  if (error.code === 'ERR_INVALID_COMMAND') throw new HTTPError(400, error.message);
   const status = future.outcome() === 'not-applied' ? NOT_APPLIED : OUTCOME_UNKNOWN;
   throw new HTTPError(status, error.message);
 }
@@ -93,7 +97,8 @@ export async function catchUp(service: Service, signal: AbortSignal): Promise<vo
   if (isLeader(service)) {
     await service.raft.readIndex({ signal });
   } else {
-    const { index } = await forward(service, 'read-index', {}, signal);
+    const attempt = AbortSignal.timeout(READ_INDEX_TIMEOUT_MS);
+    const { index } = await forward(service, 'read-index', {}, attempt);
     await service.raft.waitForApplied(index, { signal });
   }
 }
