@@ -1,8 +1,8 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Random } from '../../../internal/random.ts';
+import { capabilitiesOf } from '../../../raft/fsm-capabilities.ts';
 import { type FSM, isBatchingFSM } from '../../../raft/ports/fsm.ts';
 import type { Log } from '../../../raft/ports/log.ts';
-import { snapshotBuilderOf } from '../../../raft/ports/snapshot-builder.ts';
 import type { NodeDependencies } from '../../../raft/runtime/shared/node-dependencies.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { World } from '../../../testing/sim/world/world.ts';
@@ -54,7 +54,7 @@ export class ScribblingProxies {
   /** Returns the dependencies that the process of `node` starts with. */
   prepare(node: SimNode, dependencies: NodeDependencies): NodeDependencies {
     const { fsm } = dependencies;
-    const canWrap = !node.fsm?.isDurable && snapshotBuilderOf(fsm) === null;
+    const canWrap = !node.fsm?.isDurable && capabilitiesOf(fsm).builder === null;
     if (!canWrap || this.#random.next() >= this.#share) return dependencies;
     node.world.write?.(node.id, 'wraps its FSM in a scribbling proxy');
     return { ...dependencies, fsm: newScribblingProxy(fsm) };
