@@ -83,6 +83,20 @@ it('keeps other processes away from a database that is in use', async () => {
   `);
 });
 
+it('binds integers as integers, and rejects parameters that would be converted', async () => {
+  await runScript(`
+    import { newInmemTransport } from 'quorate/transport';
+    import { startNode } from './sqlite-node.js';
+    assert.equal(fsm.query('SELECT CAST(? AS TEXT) AS text', [5])[0].text, '5');
+    const node = await startNode('b', 'b', newInmemTransport('b')[1]);
+    for (const value of [[], new Date(), undefined, NaN]) {
+      await assert.rejects(node.execute('SELECT ?', value), TypeError);
+      await assert.rejects(node.query('SELECT ?', value), TypeError);
+    }
+    await node.close();
+  `);
+});
+
 it('keeps later commands out of a snapshot', async () => {
   await runScript(`
     const snapshot = fsm.snapshot();
@@ -102,7 +116,12 @@ it('fails a snapshot that a restore overtakes, and restores again after an inval
     const backup = await persist(fsm.snapshot());
     const overtaken = fsm.snapshot();
     await fsm.checkRestore(backup);
-    await assert.rejects(fsm.checkRestore([Buffer.alloc(4096)]), /not a SQLite database/);
+    await assert.rejects(fsm.checkRestore([Buffer.alloc(4096)]), /not a database/);
+    await assert.rejects(fsm.checkRestore([]), /empty/);
+    await assert.rejects(fsm.checkRestore([Buffer.concat(backup).fill(0, 4096)]), /malformed/);
+    await assert.rejects(fsm.checkRestore([Buffer.concat(backup).subarray(0, 4096)]), /malformed/);
+    await fsm.checkRestore(await persist(open('unused').snapshot()));
+    assert.deepEqual(fs.readdirSync(fsm.checkDirectory), []);
     await fsm.restore(backup);
     await assert.rejects(persist(overtaken), /interrupted the snapshot/);
     await assert.rejects(fsm.restore([Buffer.alloc(4096, 'x')]), /not a database/);
@@ -133,6 +152,7 @@ it('rejects SQL that would make servers diverge, but not names that resemble it'
     apply(fsm, 'CREATE TABLE readings (temp, date DEFAULT CURRENT_TIMESTAMP)');
     assert.match(apply(fsm, 'INSERT INTO readings (temp) VALUES (1)').message, /can differ/);
     assert.match(apply(fsm, 'CREATE TABLE temp.t (n)').message, /temporary/);
+    assert.match(apply(fsm, 'CREATE VIRTUAL TABLE v USING fts5(n)').message, /virtual|no such module/);
     for (const sql of ['PRAGMA foreign_keys = OFF', "ATTACH 'x' AS x", 'BEGIN', 'COMMIT']) {
       assert.match(apply(fsm, sql).message, /expected SQL/);
       assert.throws(() => fsm.query(sql, []), /expected SQL/);
