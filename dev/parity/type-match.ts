@@ -39,7 +39,7 @@ export class TypeMatch {
     if (/^(u?int\d*|time\.Duration)$/.test(goType)) return is(type, ts.TypeFlags.NumberLike);
     if (goType === 'bool') return is(type, ts.TypeFlags.BooleanLike);
     if (goType === 'string') return is(type, ts.TypeFlags.StringLike);
-    if (goType === 'error') return type.symbol?.name === 'Error';
+    if (goType === 'error') return ['Error', 'CodedError'].includes(type.symbol?.name);
     if (goType === 'time.Time') return ['Date', 'Timestamp'].includes(type.symbol?.name ?? '');
     if (goType === '[]byte') return type.symbol?.name === 'Uint8Array';
     if (goType.startsWith('[]')) {
