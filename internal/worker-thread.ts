@@ -15,12 +15,20 @@ const YOUNG_GENERATION_MIB = 24;
 /** The placeholder failure, used until piscina reports a more specific cause. */
 const EXITED = new Error('the worker thread has exited');
 
+/**
+ * Finds the entry points, which are listed under `imports` in package.json. Each call has a literal
+ * argument, so that file tracers such as the one in Next.js include the file.
+ */
+const ENTRY_POINTS = {
+  checksum: () => createRequire(import.meta.url).resolve('#checksum-thread'),
+  fsm: () => createRequire(import.meta.url).resolve('#worker-thread'),
+};
+
 /** The functions that a thread's entry point exports. */
 type TaskFunctions<Tasks> = Record<keyof Tasks, (input: never) => Promise<unknown>>;
 
 interface ThreadOptions {
-  /** The thread's entry point, from `imports` in package.json. */
-  readonly entry: '#checksum-thread' | '#worker-thread';
+  readonly entry: keyof typeof ENTRY_POINTS;
   readonly concurrentTasks: number;
   readonly maxHeapMiB?: number | undefined;
 }
@@ -62,7 +70,7 @@ export class WorkerThread<Tasks extends TaskFunctions<Tasks>> {
     const { Piscina } = await import('piscina');
     const hasInputType = process.execArgv.some((flag) => flag.startsWith('--input-type'));
     const pool = new Piscina({
-      filename: createRequire(import.meta.url).resolve(entry),
+      filename: ENTRY_POINTS[entry](),
       minThreads: 1,
       maxThreads: 1,
       concurrentTasksPerWorker: concurrentTasks,

@@ -17,7 +17,7 @@ import { ThreadEvents } from './thread-events.ts';
 const CRASH_GRACE_MS = 10_000;
 
 const ONE_NODE = 'call newWorkerFSM() once for each newRaft()';
-const CLOSED = `the worker FSM is closed, by close() or by the shutdown of its node; ${ONE_NODE}`;
+const CLOSED = 'the worker FSM is closed, by close() or by the shutdown of its node';
 
 /** The main thread's connection to an `FSMServer`: sends its requests, and tracks its lifetime. */
 export class FSMConnection implements FSMThread {
@@ -39,6 +39,7 @@ export class FSMConnection implements FSMThread {
   }
 
   claim(): void {
+    if (this.#closed !== null) throw new RaftError('ERR_FSM_WORKER', `${CLOSED}; ${ONE_NODE}`);
     if (this.#failure !== null) throw this.#failure;
     if (this.#isClaimed) throw invalidArgument(`fsm was already passed to newRaft(); ${ONE_NODE}`);
     this.#isClaimed = true;

@@ -73,6 +73,17 @@ describe('HostedFSM', () => {
     expect(order()).toBe(seen);
   });
 
+  it('finishes a few calls after a stop, but does not let a backlog delay closing', async () => {
+    const { hosted, read } = host();
+    const outcomes = Promise.allSettled([read('abc'), read('x'.repeat(1000))]);
+    hosted.stop();
+    await hosted.close();
+    expect(await outcomes).toMatchObject([
+      { status: 'fulfilled' },
+      { reason: { code: 'ERR_FSM_WORKER' } },
+    ]);
+  });
+
   it('only closes the FSM after an uncaught error', async () => {
     const { hosted, order, apply, read, restore } = host();
     hosted.crash(new Error('a bug'));

@@ -16,6 +16,9 @@ import {
 import { copyLog, type Log, LogType } from '../raft/ports/log.ts';
 import { TurnQueue } from './turn-queue.ts';
 
+/** How long calls may still start after a stop. The shutdown needs the rest of its time to close. */
+const CALL_DRAIN_MS = 2000;
+
 /** Copies an entry out of its batch. Its data gets a buffer of its own, which can be transferred. */
 function copyForFSM(log: Log): Log {
   return { ...copyLog({ ...log, data: null }), data: new Uint8Array(log.data ?? []) };
@@ -29,18 +32,20 @@ function copyForFSM(log: Log): Log {
  */
 export class HostedFSM<Result> {
   readonly #fsm: FSM;
+  readonly #clock: Clock;
   readonly #queue: TurnQueue;
   readonly #encode: (response: unknown) => Result;
   /** The error that left the state half changed. Only a successful restore clears it. */
   #failure: Error | null = null;
   /** An uncaught error. Nothing clears it. */
   #crash: Error | null = null;
-  #isStopping = false;
+  #stoppedAtMs: number | null = null;
   #hasDroppedCommand = false;
 
   /** @param encode captures a response before the next command can change it. Must not throw */
   constructor(fsm: FSM, clock: Clock, encode: (response: unknown) => Result) {
     this.#fsm = fsm;
+    this.#clock = clock;
     this.#queue = new TurnQueue(clock);
     this.#encode = encode;
   }
@@ -86,6 +91,12 @@ export class HostedFSM<Result> {
   call<T>(read: () => T | Promise<T>): Promise<T> {
     return this.#queue.run('calls', async () => {
       this.#throwIfFailed(this.#crash ?? this.#failure);
+      if (
+        this.#stoppedAtMs !== null &&
+        this.#clock.monotonicMs() - this.#stoppedAtMs > CALL_DRAIN_MS
+      ) {
+        throw new RaftError('ERR_FSM_WORKER', 'the call was dropped: the node is shutting down');
+      }
       return await read();
     });
   }
@@ -118,9 +129,9 @@ export class HostedFSM<Result> {
     });
   }
 
-  /** Drops every command that has not started. */
+  /** Drops every command that has not started, and limits the time that remains for calls. */
   stop(): void {
-    this.#isStopping = true;
+    this.#stoppedAtMs ??= this.#clock.monotonicMs();
   }
 
   /** Reports an uncaught error. The state is then unknown, so the FSM can only be closed. */
@@ -138,7 +149,7 @@ export class HostedFSM<Result> {
   /** Throws if the next command must not start. The node may have sent it before it knew. */
   #admitCommand(): void {
     if (this.#failure !== null) throw this.#failure;
-    if (!this.#isStopping) return;
+    if (this.#stoppedAtMs === null) return;
     this.#hasDroppedCommand = true;
     const reason = this.#crash ?? 'the node is shutting down';
     throw wrapError('ERR_RAFT_SHUTDOWN', 'the command was dropped', reason);

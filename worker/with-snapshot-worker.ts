@@ -64,7 +64,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
     return live;
   });
   const thread = await performStep('ERR_SNAPSHOT_WORKER', 'failed to start a worker thread', () =>
-    WorkerThread.start<ThreadTasks>({ entry: '#worker-thread', concurrentTasks: 1, maxHeapMiB }),
+    WorkerThread.start<ThreadTasks>({ entry: 'fsm', concurrentTasks: 1, maxHeapMiB }),
   );
   try {
     await thread.run('load', source);

@@ -71,10 +71,14 @@ it('drops the rest of a batch at shutdown, and closes the FSM without an error',
 
 it('applies nothing after an uncaught error, and closes the FSM', async () => {
   const { fsm, countAtClose } = await newCounter();
-  const { raft } = await startSoleVoter(fsm);
+  const logger = { ...silentLogger, error: vi.fn() };
+  const { raft } = await startSoleVoter(fsm, { config: { logger } });
   for (const command of [THROW_IN_TIMER, COUNT, COUNT]) void raft.apply(command);
   expect(await raft.stopped).toMatchObject({ code: 'ERR_FSM_WORKER', cause: { message: 'a bug' } });
   expect(await countAtClose).toBe(1);
+  expect(logger.error.mock.lastCall?.[0]).toMatchObject({
+    stack: expect.stringContaining('data:'),
+  });
 });
 
 it('gives a proxy around the FSM copies of the entries', async () => {

@@ -234,7 +234,7 @@ export async function newWorkerFSM<T = Record<string, (...parameters: unknown[])
   const { url, cloned, maxHeapMiB } = parseWorkerFSMArguments(module, argument, options);
   const thread = await performStep('ERR_FSM_WORKER', 'failed to start a worker thread', () =>
     WorkerThread.start<ThreadTasks>({
-      entry: '#worker-thread',
+      entry: 'fsm',
       concurrentTasks: Number.MAX_SAFE_INTEGER,
       maxHeapMiB,
     }),

@@ -180,7 +180,7 @@ export class NodeRunner implements NodeContext {
     });
     const runner = new NodeRunner(userDependencies, started, owner);
     runner.#startLoops();
-    runner.capabilities.thread?.onFailure(runner.fail);
+    runner.capabilities.thread?.onFailure((error) => runner.#threadFailed(error));
     if (userDependencies.config.restoreCommittedLogs === true) await runner.#awaitReplay();
     return runner;
   }
@@ -273,6 +273,14 @@ export class NodeRunner implements NodeContext {
     }
     if (input.kind === 'appended') this.#main.wake();
   };
+
+  /** Also logs the stack from the FSM's thread, which Node.js does not print. */
+  #threadFailed(error: Error): void {
+    if (this.#isStopped) return;
+    this.fail(error);
+    const { stack } = asError(error.cause ?? error);
+    this.#runGuarded(() => this.node.logger.error({ stack }, "the state machine's thread failed"));
+  }
 
   #startLoops(): void {
     this.post({ kind: 'start' });

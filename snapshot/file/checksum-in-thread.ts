@@ -11,7 +11,7 @@ let runningChecksums = 0;
  */
 export async function checksumInThread(path: string): Promise<FileSummary> {
   checksumThread ??= WorkerThread.start({
-    entry: '#checksum-thread',
+    entry: 'checksum',
     concurrentTasks: Number.MAX_SAFE_INTEGER,
   });
   runningChecksums += 1;
