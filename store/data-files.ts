@@ -25,20 +25,13 @@ export const STORE_FORMATS = {
   newLMDBStore: 'quorate lmdb 3',
 } as const;
 
-/**
- * The format of an LMDB store that 1.0.0-rc.2 wrote, which has no blocks. The first write to the
- * log upgrades the store to the current format.
- */
-const PREVIOUS_LMDB_FORMAT = 'quorate lmdb 2';
-
 /** The name of the function that opens a store. */
 export type Opener = keyof typeof STORE_FORMATS;
 
 /** Returns the function that opens a store in `format`, or `null` for an unknown format. */
 export function openerOf(format: string | null): Opener | null {
   if (format === STORE_FORMATS.newWALStore) return 'newWALStore';
-  const isLMDB = format === STORE_FORMATS.newLMDBStore || format === PREVIOUS_LMDB_FORMAT;
-  return isLMDB ? 'newLMDBStore' : null;
+  return format === STORE_FORMATS.newLMDBStore ? 'newLMDBStore' : null;
 }
 
 const MIN_FREE_BYTES = 1 << 20;

@@ -1,4 +1,4 @@
-/** Everything that reads an LMDB log must handle blocks, corrupt or not, and older records. */
+/** Everything that reads an LMDB log must handle blocks, corrupt or not. */
 import { createReadStream } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { endianness } from 'node:os';
@@ -8,19 +8,15 @@ import { createGunzip } from 'node:zlib';
 import { unpackTar } from 'modern-tar/fs';
 import { beforeEach, describe, expect, it, onTestFinished, type TestContext } from 'vitest';
 import { quorateWithInput } from '../../dev/fixtures/admin/admin-cluster.ts';
-import { fingerprint } from '../../dev/fixtures/fingerprint.ts';
 import { GENEROUS_MS, temporaryDirectory, until } from '../../dev/fixtures/real-world.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
-import { RELEASES } from '../../dev/release/history.ts';
 import { ROOT } from '../../dev/root.ts';
 import { Configuration, defaultConfig, type FSM, newRaft, silentLogger } from '../../index.ts';
-import { utf8 } from '../../internal/bytes.ts';
 import { IDENTITY, KEY_CURRENT_TERM, writeRecord } from '../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../snapshot/index.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newInmemTransport } from '../../transport/index.ts';
-import { readStoredFormat } from '../admin/stored/read-store.ts';
 import { selectFromDirectory } from './log/select-entries.ts';
 import { verify } from './verify.ts';
 
@@ -226,31 +222,4 @@ it('starts on a directory recorded in the block format', async (context) => {
   await unpack(context, 'dev/release/directories/quorate-lmdb-3.tar.gz');
   expect(await readEntries()).toEqual({ found: indexes(14, 40), errors: [] });
   expect((await startLeader()).applied).toEqual(indexes(1, 40));
-});
-
-describe('data written by 1.0.0-rc.2', () => {
-  beforeEach((context) => unpack(context, `${RELEASES}/1.0.0-rc.2/lmdb.tar.gz`));
-
-  it.each(['verify', 'log', 'backup'])('is not changed by quorate %s', async (subcommand) => {
-    const before = await fingerprint(data);
-    const target = subcommand === 'backup' ? [join(root, 'backup.tar.gz')] : [];
-    expect(await quorate(subcommand, data, ...target)).toMatchObject({ code: 0 });
-    expect(await fingerprint(data)).toEqual(before);
-  });
-
-  it('keeps its format when quorate recover opens it', async () => {
-    expect((await quorate('recover', data)).out).toContain('last entry 5 of term 2');
-    expect(await readStoredFormat(dataFile())).toBe('quorate lmdb 2');
-  });
-
-  it('is read together with the blocks that follow it', async () => {
-    const store = await newLMDBStore({ path: join(data, 'raft') });
-    const { index, term } = store.getLog(store.lastIndex());
-    const added = indexes(index + 1, index + 5);
-    await store.storeLogs(added.map((at) => ({ ...logOf(at, term), data: utf8('new') })));
-    await store.close();
-    expect(await readStoredFormat(dataFile())).toBe('quorate lmdb 3');
-    expect((await verify(data)).isGood).toBe(true);
-    expect(await readEntries()).toEqual({ found: indexes(1, index + 5), errors: [] });
-  });
 });

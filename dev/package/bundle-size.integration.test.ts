@@ -2,7 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { expect, it } from 'vitest';
 
-/** Minified and compressed by gzip. It was 80.8 kB in 1.0.0-rc.2, and is 87.7 kB now. */
+/** Minified and compressed by gzip. */
 const MAX_BYTES = 89_000;
 
 it(`keeps the gzipped browser bundle of a Raft node under ${MAX_BYTES / 1000} kB`, async () => {

@@ -2,15 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
-import {
-  changeRecords,
-  commands,
-  listBlocks,
-  writeRecordStore,
-} from '../../dev/fixtures/store/lmdb-blocks.ts';
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { changeRecords, commands, listBlocks } from '../../dev/fixtures/store/lmdb-blocks.ts';
+import { utf8 } from '../../internal/bytes.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
-import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
 import { encodeUint64 } from '../entry-codec.ts';
 import { newLMDBStore } from './index.ts';
 import { LMDBEnvironment } from './lmdb-environment.ts';
@@ -251,20 +245,9 @@ describe('a write in progress', () => {
   });
 });
 
-describe('a store from 1.0.0-rc.2', () => {
-  it('raises the format in the transaction that first changes the log', async () => {
-    await writeRecordStore(path, commands(1, 3));
-    const { store, environment } = await open();
-    const format = () => utf8ToString(environment.root.getBinary(utf8('format')) ?? utf8(''));
-    expect(store.getLogRange(1, 3, ALL_BYTES)).toEqual(commands(1, 3));
-    await store.setUint64(KEY_CURRENT_TERM, 2);
-    await store.storeLogs([]);
-    await store.deleteRange(7, 9);
-    expect(format()).toBe('quorate lmdb 2');
-    const commit = vi.spyOn(environment, 'commit');
-    await store.storeLogs(commands(4, 6));
-    expect(commit).toHaveBeenCalledOnce();
-    expect(format()).toBe('quorate lmdb 3');
-    expect(await blockRanges()).toBe('1-1 2-2 3-3 4-6');
-  });
+it('refuses a store in an earlier format without changing it', async () => {
+  await changeRecords(path, ({ root }) => root.put(utf8('format'), utf8('quorate lmdb 2')));
+  const before = await readFile(join(path, 'data.mdb'));
+  await expect(newLMDBStore({ path })).rejects.toMatchObject({ code: 'ERR_STORE_FORMAT' });
+  expect(before.equals(await readFile(join(path, 'data.mdb')))).toBe(true);
 });

@@ -1,18 +1,10 @@
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { utf8 } from '../../internal/bytes.ts';
 import { hasCode } from '../../raft/errors.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import { collectRange } from '../arguments.ts';
-import { FORMAT_KEY, STORE_FORMATS } from '../data-files.ts';
 import { corrupt, decodeUint64, encodeUint64, type KeyedRecord, setInt64 } from '../entry-codec.ts';
-import {
-  type IndexRange,
-  includes,
-  intersect,
-  pushRange,
-  rangeOf,
-  subtract,
-} from './index-ranges.ts';
-import { type LMDBEnvironment, readStatistic } from './lmdb-environment.ts';
+import { type IndexRange, includes, intersect, rangeOf, subtract } from './index-ranges.ts';
+import type { LMDBEnvironment } from './lmdb-environment.ts';
 import { type BinaryDatabase, readBinary, readError } from './lmdb-errors.ts';
 import { type Batch, describeBlock, encodeBatch, LogBlock } from './log-block.ts';
 import {
@@ -24,8 +16,6 @@ import {
 } from './log-summary.ts';
 
 type KeyRange = Parameters<BinaryDatabase['getKeys']>[0];
-
-const FORMAT = { key: utf8(FORMAT_KEY), record: utf8(STORE_FORMATS.newLMDBStore) };
 
 /** A buffer that every lookup reuses for its key. lmdb-js copies the key before it returns. */
 const lookupKey = encodeUint64(0);
@@ -45,7 +35,6 @@ const lookupKeyView = new DataView(lookupKey.buffer);
 export class BlockLog {
   readonly #environment: LMDBEnvironment;
   #summary: LogSummary;
-  #hasCurrentFormat: boolean;
   /** The block that was read last. */
   #cached: LogBlock | null = null;
   /**
@@ -59,8 +48,6 @@ export class BlockLog {
   /** Reads the summary and the keys at both ends of the log, but no block. */
   constructor(environment: LMDBEnvironment) {
     this.#environment = environment;
-    const format = this.#rootRecord(FORMAT_KEY) ?? new Uint8Array();
-    this.#hasCurrentFormat = utf8ToString(format) === STORE_FORMATS.newLMDBStore;
     this.#summary = this.#readSummary();
   }
 
@@ -142,14 +129,12 @@ export class BlockLog {
   ): Promise<void> {
     const { logs, root } = this.#environment;
     const metadata = encodeSummary(after, this.last === 0 ? null : this.#summary);
-    if (!this.#hasCurrentFormat) metadata.push(FORMAT);
     await this.#environment.commit(() => {
       for (const key of removedKeys) logs.remove(key);
       for (const { key, record } of blocks) logs.put(key, record);
       for (const { key, record } of metadata) root.put(key, record);
     }, blocks);
     this.#summary = after;
-    this.#hasCurrentFormat = true;
     // In the same step as the summary, so that no read pairs it with a replaced block.
     if (this.#keptByPendingWrite !== null) this.#cached = null;
     this.#keptByPendingWrite = null;
@@ -236,24 +221,8 @@ export class BlockLog {
     }
     const expected = summary.ranges.at(-1)?.last;
     if (last === expected) return last === undefined ? EMPTY_SUMMARY : summary;
-    if (last !== undefined && expected === undefined && !this.#hasCurrentFormat) {
-      return { ...summary, ranges: this.#rangesOfRecords(last) };
-    }
     const detail = `expected ${expected ?? 'none'}, got ${last ?? 'none'}`;
     throw corrupt('the last key of the log', detail);
-  }
-
-  /** Finds the indexes of a log that 1.0.0-rc.2 wrote, with one key per entry. */
-  #rangesOfRecords(last: number): IndexRange[] {
-    const first = this.#firstKey({}, 'the first key of the log') ?? last;
-    const count = readStatistic(this.#environment.logs.getStats(), 'entryCount');
-    if (count === last - first + 1) return [{ first, last }];
-    const ranges: IndexRange[] = [];
-    for (const key of this.#keys({})) {
-      const index = decodeUint64(key, 'a log key');
-      pushRange(ranges, index, index);
-    }
-    return ranges;
   }
 
   #rootRecord(key: string): Uint8Array | undefined {

@@ -25,7 +25,7 @@ import {
 import { type IndexRange, pushRange } from './index-ranges.ts';
 import { HEADER_BYTES as PAGE_HEADER_BYTES } from './lmdb-pages.ts';
 
-/** Version 1 is a log record, which 1.0.0-rc.2 wrote. It is read as a block of one entry. */
+/** Version 1 is a plain log record, which is read as a block of one entry. */
 const BLOCK_VERSION = 2;
 const FIRST_INDEX = ENVELOPE_BYTES;
 const BLOCK_HEADER_BYTES = FIRST_INDEX + KEY_BYTES;

@@ -20,7 +20,7 @@ export interface LogSummary {
   readonly commitIndex: number;
   /**
    * The indexes in the log: one range, unless the log has gaps. They are stored separately from the
-   * blocks, so a corrupt block cannot look like a gap. Empty in a summary that 1.0.0-rc.2 wrote.
+   * blocks, so a corrupt block cannot look like a gap.
    */
   readonly ranges: readonly IndexRange[];
   /** The indexes of entries that match `isTracked`, in ascending order. */

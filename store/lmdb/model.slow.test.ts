@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
-import { commands, listBlocks, writeRecordStore } from '../../dev/fixtures/store/lmdb-blocks.ts';
+import { commands, listBlocks } from '../../dev/fixtures/store/lmdb-blocks.ts';
 import { isLong, SEED } from '../../dev/fixtures/tier.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import { isTracked, type Log, LogType } from '../../raft/ports/log.ts';
@@ -35,8 +35,6 @@ const step = fc.record({
   reopens: fc.nat(7).map((value) => value === 7),
 });
 const scenario = fc.record({
-  /** The entries that 1.0.0-rc.2 left. */
-  records: fc.oneof(fc.constant([]), fc.constant([3, 4, 5, 6]), fc.uniqueArray(index)),
   maxBlockBytes: fc.constantFrom(1, 150, 1500, 65_536),
   steps: fc.array(step, { minLength: 8, maxLength: 12 }),
 });
@@ -99,14 +97,11 @@ const positionsOf = (store: Store) => [
 
 it('behaves like the in-memory store under random writes and restarts', async () => {
   const directory = await temporaryDirectory(onTestFinished);
-  const property = fc.asyncProperty(scenario, async ({ records, maxBlockBytes, steps }) => {
+  const property = fc.asyncProperty(scenario, async ({ maxBlockBytes, steps }) => {
     const path = await mkdtemp(join(directory, 'run-'));
     const open = async () =>
       new LMDBStore(await LMDBEnvironment.open(path, 'newLMDBStore'), maxBlockBytes);
     const model = new InmemCommitTrackingStore();
-    const old = [...records].sort((a, b) => a - b).flatMap((one) => entries(one, 1, 1));
-    model.storeLogs(old);
-    if (old.length > 0) await writeRecordStore(path, old);
     let store = await open();
     let term = 1;
     try {

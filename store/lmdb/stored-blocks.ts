@@ -85,7 +85,7 @@ export async function* storedBlocks(
   file: PageReader,
   onCorruption: CorruptionHandler,
 ): AsyncGenerator<StoredBlock, void> {
-  // There are no ranges if the summary is corrupt or 1.0.0-rc.2 wrote it.
+  // There are no ranges if the summary is corrupt.
   const ranges = (await readSummary(file).catch(throwUnlessCorruption))?.ranges ?? [];
   let next = 1;
   for await (const { key, record } of file.database('logs', onCorruption)) {

@@ -22,7 +22,6 @@ import { type Finding, remedyFor } from './findings.ts';
 /** The library's other stable keys with versioned JSON values. Application keys are opaque. */
 const VERSIONED_KEYS = [
   'CampaignGuard',
-  'CampaignIndex',
   'ClusterID',
   'ClusterName',
   'Databases',

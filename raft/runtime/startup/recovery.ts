@@ -12,7 +12,6 @@ import {
   CAMPAIGN_GUARD,
   IDENTITY,
   KEY_CURRENT_TERM,
-  LEGACY_CAMPAIGN_INDEX,
   RECOVERY,
   readRecord,
   readUint64,
@@ -117,8 +116,6 @@ export function clearOldClusterState(stable: StableStore): Promise<void> {
   return recoveryStep('failed to clear the old cluster state', async () => {
     const guard = await readRecord(stable, CAMPAIGN_GUARD);
     if (guard !== null) await writeRecord(stable, CAMPAIGN_GUARD, null);
-    const legacyIndex = await readRecord(stable, LEGACY_CAMPAIGN_INDEX);
-    if (legacyIndex > 0) await writeRecord(stable, LEGACY_CAMPAIGN_INDEX, 0);
     const formerMembers = await readRecord(stable, FORMER_MEMBERS);
     if (formerMembers.length > 0) await writeRecord(stable, FORMER_MEMBERS, []);
   });

@@ -1,4 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
+import { assertIndex } from '../../../internal/validators.ts';
 import type { Config } from '../../config.ts';
 import { inConfiguration } from '../../configuration.ts';
 import { decodePeers } from '../../configuration-codec.ts';
@@ -39,13 +40,13 @@ import {
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
-  LEGACY_CAMPAIGN_INDEX,
   NEEDED_SNAPSHOT,
   readRecord,
   readStoredBytes,
   readUint64,
   type SnapshotEnd,
   type StableStore,
+  stableRecord,
   writeRecord,
 } from '../../ports/stable.ts';
 import { missingEntryError, readTermsAtStartup } from '../log/read-term-index.ts';
@@ -148,6 +149,7 @@ export async function readInitialState(
     }),
   );
   await checkServerID(sources, { ...identity, clusterID }, configurations);
+  const campaignGuard = await readCampaignGuard(stable, Math.max(terms.lastIndex, snapshotIndex));
   await databases?.finish({ snapshot, terms, logs, stable });
   // Count a database's applied index as committed: it contains only committed entries, and an older
   // snapshot must not replace it.
@@ -165,28 +167,27 @@ export async function readInitialState(
     clusterID,
     proposedClusterID,
     formerMembers,
-    campaignGuard: await readCampaignGuard(
-      stable,
-      currentTerm,
-      Math.max(terms.lastIndex, snapshotIndex),
-    ),
+    campaignGuard,
     admitted: identity.admitted,
   };
 }
 
 /**
- * Reads the campaign guard. A server that an older release left short of its campaign index gets a
- * guard now, which the next AppendEntries request completes.
+ * Reads the campaign guard. Prerelease builds stored a `CampaignIndex` instead, under the same WAL
+ * format. A server that has not reached that index is refused, because it could elect itself.
  */
 async function readCampaignGuard(
   stable: StableStore,
-  currentTerm: number,
   lastIndex: number,
 ): Promise<CampaignGuard | null> {
   const guard = await readRecord(stable, CAMPAIGN_GUARD);
   if (guard !== null) return guard;
-  const isBehind = lastIndex < (await readRecord(stable, LEGACY_CAMPAIGN_INDEX));
-  return isBehind ? { term: currentTerm, commitIndex: null } : null;
+  if (lastIndex >= (await readRecord(stable, stableRecord('CampaignIndex', assertIndex, 0))))
+    return null;
+  throw new RaftError(
+    'ERR_STORE_FORMAT',
+    'this server was still catching up on a prerelease build: let it finish on that build first',
+  );
 }
 
 /** Returns the log store if it tracks the commit index, otherwise null. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { CAMPAIGN_GUARD, LEGACY_CAMPAIGN_INDEX, writeRecord } from '../../ports/stable.ts';
+import { CAMPAIGN_GUARD, writeRecord } from '../../ports/stable.ts';
 
 const COMMANDS = 20;
 const options = { config: { maxAppendEntries: 4, trailingLogs: 0 } };
@@ -109,14 +109,15 @@ describe('a former sole voter that is added again with an empty disk', () => {
     await expectToLead(nodes, a, b);
   });
 
-  it('honors the campaign index of an older release', async () => {
+  it('refuses to start only if it is behind the campaign index of a prerelease build', async () => {
     const { nodes, time, b } = await afterHandover(false);
     const a = await startEmpty(nodes);
     await time.error(b.raft.addVoter(a.id, a.address));
     await writeRecord(a.store, CAMPAIGN_GUARD, null);
-    await writeRecord(a.store, LEGACY_CAMPAIGN_INDEX, b.raft.commitIndex());
+    const lastIndex = a.raft.lastIndex();
+    await a.store.set(utf8('CampaignIndex'), utf8(String(lastIndex)));
     await restart(nodes, a);
-    await expectNoElection(nodes, a);
-    await expectToLead(nodes, a, b);
+    await a.store.set(utf8('CampaignIndex'), utf8(String(b.raft.commitIndex())));
+    await expect(restart(nodes, a)).rejects.toMatchObject({ code: 'ERR_STORE_FORMAT' });
   });
 });

@@ -49,7 +49,7 @@ function blockInRestore(cluster: TestCluster, node: TestNode): void {
   });
 }
 
-/** Hides the flag from these followers, as the decoders of Go and 1.0.0-rc.2 do. */
+/** Hides the flag from these followers, as Go's decoder does. */
 function hideFlag({ transport }: TestNode, followers: readonly TestNode[]): void {
   const send = transport.appendEntries.bind(transport);
   transport.appendEntries = (id, address, request) => {
