@@ -61,6 +61,15 @@ describe('createGossip', () => {
     expect(await starvingCalls(systemClock, calls)).toEqual([]);
   });
 
+  it('refuses to join an address without a host', async () => {
+    const gossip = await start({ name: 'a' });
+    await expect(gossip.join([''])).rejects.toMatchObject({
+      code: 'ERR_GOSSIP_JOIN',
+      message: 'failed to join any member: (empty): the address has no host',
+    });
+    await expect(gossip.join([':7946'])).rejects.toThrow(':7946: the address has no host');
+  });
+
   it.for([
     { title: 'IPv4', bind: '127.0.0.1:0', options: {} },
     { title: 'IPv6', bind: '[::1]:0', options: {} },

@@ -148,7 +148,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
           const outcome = await Promise.all(endpoints.map((endpoint) => this.#joinOne(endpoint)));
           return outcome.includes(null) ? null : `${address}: ${outcome[0]}`;
         } catch (error) {
-          return `${address}: ${isError(error) ? error.message : String(error)}`;
+          return `${address || '(empty)'}: ${isError(error) ? error.message : String(error)}`;
         }
       }),
     );

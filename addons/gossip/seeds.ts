@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { invalidArgument } from '../../internal/checks.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { sleep } from '../../internal/time/wait.ts';
 import { hostLookup } from '../../transport/internal.ts';
@@ -24,6 +25,7 @@ export async function resolveAddress(
   lookup: FindAddresses = lookupHost,
 ): Promise<Endpoint[]> {
   const { host, port } = splitAddress(address);
+  if (host === '') throw invalidArgument('the address has no host');
   const found = isIP(host) === 0 ? await lookup(host, signal) : [host];
   return found.slice(0, MAX_ADDRESSES).map((ip) => ({ addr: parseAddress(ip), port }));
 }
