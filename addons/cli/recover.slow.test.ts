@@ -81,7 +81,12 @@ async function startOne(id: Name, tls?: TLSOptions) {
   const seen = [] as number[];
   const replica = await startReplica({
     cluster: 'test',
-    ...{ id, peers, machine, data: join(directory, id), logger: silentLogger, config: FAST },
+    id,
+    peers,
+    machine,
+    data: join(directory, id),
+    logger: silentLogger,
+    config: FAST,
     ...(tls && { tls }),
     on: { apply: ({ index }) => void seen.push(index) },
   });
@@ -94,8 +99,13 @@ describe('quorate recover', () => {
     const start = async () => {
       const machine = replicatedMap<string, number>();
       const replica = await startReplica({
-        ...{ cluster: 'test', id: 'a', peers: { a: peers.a }, data: join(directory, 'a') },
-        ...{ machine, logger: silentLogger, config: FAST },
+        cluster: 'test',
+        id: 'a',
+        peers: { a: peers.a },
+        data: join(directory, 'a'),
+        machine,
+        logger: silentLogger,
+        config: FAST,
       });
       onTestFinished(() => replica.close());
       await expect.poll(() => replica.ready, SOON).toBe(true);

@@ -60,7 +60,16 @@ async function startCluster(onDisk = 'abc') {
   const itemsOf = (one: Member) =>
     one.machine instanceof List ? one.machine.items : databaseOf(one).items;
   return {
-    ...{ replicas, databases, added, gate, a, b, c, leader, databaseOf, itemsOf },
+    replicas,
+    databases,
+    added,
+    gate,
+    a,
+    b,
+    c,
+    leader,
+    databaseOf,
+    itemsOf,
     async apply(command: unknown, machine = '') {
       await replicas.call(a, (node) => node.apply(machine, command, 10_000));
       await replicas.run(100);

@@ -243,7 +243,9 @@ describe('a replica', () => {
   it("rejects a command over its own or the leader's size limit, and applies later ones", async () => {
     const config = { maxCommandSize: 1_000_000 };
     const replicas = new SimulatedReplicas({
-      ...{ seed: 1, ids: IDS, config },
+      seed: 1,
+      ids: IDS,
+      config,
       machine: () => new Register(),
     });
     replicas.start();

@@ -75,12 +75,22 @@ export function clusterFixture(
     const change = changes[id] ?? {};
     const status: NodeStatus = {
       ...EMPTY_STATUS,
-      ...{ isReplica: true, hasData: true, clusterID: '9cadc2d0-77', members, leader: 'a' },
-      ...{ term: 4, lastTerm: 4, lastIndex: LAST, commitIndex: LAST, fsmIndex: LAST },
-      ...{ diskFreeBytes: 41e9, certificateExpiryMs: NOW_MS + 212 * DAY_MS },
+      isReplica: true,
+      hasData: true,
+      clusterID: '9cadc2d0-77',
+      members,
+      leader: 'a',
+      term: 4,
+      lastTerm: 4,
+      lastIndex: LAST,
+      commitIndex: LAST,
+      fsmIndex: LAST,
+      diskFreeBytes: 41e9,
+      certificateExpiryMs: NOW_MS + 212 * DAY_MS,
       ...(id === 'a' ? { role: 'Leader', ...withFollowers() } : { role: 'Follower' }),
       ...changes.all,
-      ...{ id, address },
+      id,
+      address,
     };
     const response: StatusResponse =
       'kind' in change

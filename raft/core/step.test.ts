@@ -162,7 +162,11 @@ describe('stepPeer', () => {
     const node = newNode();
     const { leadership } = elect(node);
     const own = ({ currentTerm, vote, role, commitIndex, lastApplied }: typeof node) => ({
-      ...{ currentTerm, vote, role, commitIndex, lastApplied },
+      currentTerm,
+      vote,
+      role,
+      commitIndex,
+      lastApplied,
       runs: JSON.stringify(node.terms.runs),
     });
     const before = own(node);

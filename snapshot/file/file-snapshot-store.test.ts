@@ -64,8 +64,8 @@ function recordingLogger() {
   const at = (level: string) => (fields: LogFields, message: string) => {
     lines.push([`${level} ${message}`, fields]);
   };
-  const logger: Logger = {
-    ...{ [writesAsHclog]: true },
+  const logger: Logger & { [writesAsHclog]: true } = {
+    [writesAsHclog]: true,
     trace: at('trace'),
     debug: at('debug'),
     info: at('info'),

@@ -14,8 +14,12 @@ const NAME = 'segment-1-a';
 
 function entriesFrom(first: number, dataBytes = 1): Log[] {
   return [0, 1, 2].map((at) => ({
-    ...{ index: first + at, term: 1, type: LogType.LogCommand },
-    ...{ data: new Uint8Array(dataBytes).fill(at), extensions: null, appendedAt: ZERO_TIME },
+    index: first + at,
+    term: 1,
+    type: LogType.LogCommand,
+    data: new Uint8Array(dataBytes).fill(at),
+    extensions: null,
+    appendedAt: ZERO_TIME,
   }));
 }
 

@@ -68,8 +68,12 @@ it("diagnoses the queried cluster even if another cluster has taken a member's a
   const [leader, follower, other] = await cluster.roles();
   await cluster.stop(other);
   await using foreignReplica = await startReplica({
-    ...{ cluster: 'search', id: 'x', peers: { x: cluster.addresses[other] } },
-    ...{ data: cluster.directories.d, machine: replicatedMap(), logger: silentLogger },
+    cluster: 'search',
+    id: 'x',
+    peers: { x: cluster.addresses[other] },
+    data: cluster.directories.d,
+    machine: replicatedMap(),
+    logger: silentLogger,
   });
   await foreignReplica.sync(GENEROUS_MS);
   const first = await waitForOutput(cluster.addresses[follower], /^AT RISK[\s\S]*cluster\s+search/);

@@ -33,8 +33,11 @@ const PARTS = { clock: systemClock, logger: silentLogger };
 const LIMITS = { connections: 9, incompleteBytes: 1e6, startedAtOnce: 9, pendingRequests: 9 };
 /** A test request that returns the caller's name, or throws an error with the given code. */
 const CHANGE: AdminRequest<string, string> = {
-  ...{ kind: 200, name: 'change', permission: 'admin' },
-  ...{ readParams: assertString, readResult: assertString },
+  kind: 200,
+  name: 'change',
+  permission: 'admin',
+  readParams: assertString,
+  readResult: assertString,
 };
 
 /** Starts one server per origin kind, each handling the CHANGE request. */
@@ -61,7 +64,8 @@ async function startServers(token: string, ...kinds: (Origin['kind'] | 'unknown'
     const status = () => ({ ...EMPTY_STATUS, ...own, members });
     const admin = new AdminServer(Object({ ...PARTS, status, dialer: dialerOver(port) }), [change]);
     const server = new RequestServer({
-      ...{ ...PARTS, layer: newMux(port).layer(PROTOCOL_HEADER) },
+      ...PARTS,
+      layer: newMux(port).layer(PROTOCOL_HEADER),
       limits: { ...LIMITS, pendingRequestBytes: 1e6 },
       maxRequestBytes: (kind) => admin.maxRequestBytes(kind),
       handle: (...request) => admin.handle(...request),

@@ -34,8 +34,12 @@ async function start(name: string, database: SimulatedDatabase | null, backup?: 
   const address = await freeAddress();
   const replica = await startReplica({
     cluster: 'test',
-    ...{ id: 'a', peers: { a: address }, data: join(directory, name), config },
-    ...{ machine: database?.machine() ?? inMemory, logger: silentLogger },
+    id: 'a',
+    peers: { a: address },
+    data: join(directory, name),
+    config,
+    machine: database?.machine() ?? inMemory,
+    logger: silentLogger,
   });
   onTestFinished(() => replica.close());
   await replica.sync(GENEROUS_MS);

@@ -24,7 +24,10 @@ async function start(machines: Record<string, AnyMachine>, more?: Partial<Replic
   const events: string[] = [];
   const responses: unknown[] = [];
   const fsm = new ReplicatedFSM({
-    ...{ server: 'a', machines, logger: silentLogger, isHeld: () => false },
+    server: 'a',
+    machines,
+    logger: silentLogger,
+    isHeld: () => false,
     clock: { monotonicMs: () => 0, afterIO() {} },
     notifyClient(input) {
       if (input.kind !== 'accepted') return void events.push(input.kind);

@@ -15,8 +15,13 @@ async function startPool() {
   const ours = await Promise.all(
     ['a', 'b'].map((name) =>
       createGossip({
-        ...{ name, bind: '127.0.0.1:0', seeds: [agent.address], tags: { kind: `ts-${name}` } },
-        ...{ secretKeys: [oldKey], logger: silentLogger, config: { retransmitMult: 12 } },
+        name,
+        bind: '127.0.0.1:0',
+        seeds: [agent.address],
+        tags: { kind: `ts-${name}` },
+        secretKeys: [oldKey],
+        logger: silentLogger,
+        config: { retransmitMult: 12 },
       }),
     ),
   );

@@ -14,8 +14,12 @@ const START_LIMIT_MS = 60_000;
 
 /** A checkpoint deletes nearly all of the log. */
 export const CONFIG = {
-  ...{ heartbeatTimeout: 20, electionTimeout: 20, leaderLeaseTimeout: 20 },
-  ...{ trailingLogs: 1, snapshotInterval: NO_LIMIT_MS, diskTimeout: NO_LIMIT_MS },
+  heartbeatTimeout: 20,
+  electionTimeout: 20,
+  leaderLeaseTimeout: 20,
+  trailingLogs: 1,
+  snapshotInterval: NO_LIMIT_MS,
+  diskTimeout: NO_LIMIT_MS,
 };
 
 /**

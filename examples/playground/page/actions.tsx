@@ -42,7 +42,7 @@ function choicesFor({ id: server, status }: Server, isCut: boolean): readonly Ch
 export function Actions({ player, frame, selected }: ActionsProps): JSX.Element {
   const act = (action: Action) => () => void player.act(action);
   const server = frame.servers.find(({ id, status }) => id === selected && status !== 'absent');
-  if (server === undefined) return <ClusterActions {...{ player, frame, act }} />;
+  if (server === undefined) return <ClusterActions player={player} frame={frame} act={act} />;
   const others = frame.servers.filter(({ id, status }) => status !== 'absent' && id !== server.id);
   const isCut = others.every(({ id }) => frame.cuts.has(linkOf(id, server.id)));
   return (

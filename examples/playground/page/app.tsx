@@ -59,7 +59,9 @@ function useLogs({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
   const { showsDetails } = player;
   const columns = innerWidth < 500 ? 9 : 12;
   return useMemo(
-    () => <Logs {...{ servers, columns, showsDetails, onSelect }} />,
+    () => (
+      <Logs servers={servers} columns={columns} showsDetails={showsDetails} onSelect={onSelect} />
+    ),
     [...servers, columns, showsDetails, selected],
   );
 }
@@ -87,7 +89,7 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
     [...frame.servers, frame.cuts, problem, trace, lesson?.scene, lesson?.isWaiting, isOver],
   );
   const actions = useMemo(
-    () => trace === null && <Actions {...{ player, frame, selected }} />,
+    () => trace === null && <Actions player={player} frame={frame} selected={selected} />,
     [...frame.servers, frame.cuts, trace, selected, player.session.run.steps.length],
   );
   return (
@@ -97,7 +99,11 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
       <div class="stage-frame" ref={observe}>
         {size.width > 0 && (
           <Stage
-            {...{ frame, layout, selected, showsDetails, onSelect }}
+            frame={frame}
+            layout={layout}
+            selected={selected}
+            showsDetails={showsDetails}
+            onSelect={onSelect}
             onLink={toggleLink}
             onMessage={(message) => player.inspect(message)}
           />
@@ -157,8 +163,8 @@ export function App({ player }: { player: Player }): JSX.Element {
     <>
       {header}
       <main>
-        <Cluster {...{ player, frame, selected, onSelect }} />
-        <Events {...{ player, frame, selected, onSelect }} />
+        <Cluster player={player} frame={frame} selected={selected} onSelect={onSelect} />
+        <Events player={player} frame={frame} selected={selected} onSelect={onSelect} />
       </main>
       <Timeline player={player} frame={frame} />
     </>

@@ -50,7 +50,13 @@ export function Logs({ servers, columns, showsDetails, onSelect }: LogsProps): J
               </button>
             </th>
             {indexes.map((index) => (
-              <Cell key={index} {...{ server, index, reference, showsDetails }} />
+              <Cell
+                key={index}
+                server={server}
+                index={index}
+                reference={reference}
+                showsDetails={showsDetails}
+              />
             ))}
           </tr>
         ))}

@@ -118,7 +118,9 @@ describe.each([
 
     it.each(ROLES)('leaves a backup restored fully or not at all on a %s', async (victim) => {
       const steps = await crashAtEachStep({
-        ...{ victim, kept, options },
+        victim,
+        kept,
+        options,
         act: ({ servers, leader }) => servers.restore(leader, ['x', 'y']),
         afterRestart: restoreAgainIfAdvised,
         check(items, _servers, hasSucceeded) {
@@ -133,7 +135,8 @@ describe.each([
 
   it('loses nothing while startup retries an interrupted swap', async () => {
     const steps = await crashAtEachStep({
-      ...{ victim: 'follower', kept },
+      victim: 'follower',
+      kept,
       async prepare(started) {
         await leaveBehind(started);
         started.follower.at('before swap', () => started.follower.crash(kept));

@@ -219,8 +219,12 @@ describe('a node with a durable FSM', () => {
     const transport = standaloneTransport(servers.cluster);
     const request = new InstallSnapshotRequest({
       rpcHeader: { protocolVersion: 3, id: utf8(leader.node.id), addr: utf8(leader.node.address) },
-      ...{ snapshotVersion: 1, term: leader.raft.currentTerm(), size: 0 },
-      ...{ lastLogIndex: meta.index, lastLogTerm: meta.term, configurationIndex: 1 },
+      snapshotVersion: 1,
+      term: leader.raft.currentTerm(),
+      size: 0,
+      lastLogIndex: meta.index,
+      lastLogTerm: meta.term,
+      configurationIndex: 1,
       configuration: encodeConfiguration(meta.configuration),
     });
     const empty = (async function* () {})();

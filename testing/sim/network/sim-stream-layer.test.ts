@@ -156,7 +156,13 @@ describe('NetworkTransport on simulated streams', () => {
       const { maxBytes } = TRANSPORT_LIMITS;
       const logger = silentLogger;
       return new WatchedTransport({
-        ...{ network, process, address, random, timeoutMs, maxBytes, logger },
+        network,
+        process,
+        address,
+        random,
+        timeoutMs,
+        maxBytes,
+        logger,
       });
     };
     return { ...rest, network, caller: make('a'), server: make('b') };
