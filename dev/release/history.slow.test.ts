@@ -1,12 +1,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { needs } from '../fixtures/needs.ts';
 import { temporaryDirectory } from '../fixtures/real-world.ts';
-import { git, lastRelease, RC2_COMMIT } from './history.ts';
+import { git, lastReleaseTag } from './history.ts';
 
-it('finds the last release by tag, falling back to 1.0.0-rc.2', async (context) => {
+it('finds the last release by tag, if there is one', async (context) => {
   needs(context, 'git');
   const directory = await temporaryDirectory(context.onTestFinished);
   const commit = (file: string): string => {
@@ -16,18 +15,15 @@ it('finds the last release by tag, falling back to 1.0.0-rc.2', async (context) 
     git([...settings.flatMap((one) => ['-c', one]), 'commit', '-m', file], directory);
     return git(['rev-parse', 'HEAD'], directory);
   };
+  expect(lastReleaseTag(directory)).toBeNull();
   git(['init'], directory);
-  commit('first');
-  const candidate = commit('candidate');
-  const final = commit('final');
-  commit('later');
-  expect(lastRelease(directory).commit).toBe(RC2_COMMIT);
-  git(['update-ref', 'refs/tags/v1.0.0-rc.2', candidate], directory);
-  git(['update-ref', 'refs/tags/v1.0.0', final], directory);
-  expect(lastRelease(directory).commit).toBe(final);
-  git(['tag', 'v1.1.0'], directory);
-  expect(lastRelease(directory).commit, 'a release is not compared with itself').toBe(final);
-
-  git(['clone', '--depth=1', pathToFileURL(directory).href, 'shallow'], directory);
-  expect(() => lastRelease(join(directory, 'shallow'))).toThrow('got a shallow clone');
+  const first = commit('first');
+  expect(lastReleaseTag(directory)).toBeNull();
+  git(['update-ref', 'refs/tags/v1.0.0', first], directory);
+  expect(lastReleaseTag(directory), 'the first release has no predecessor').toBeNull();
+  git(['update-ref', 'refs/tags/v1.0.1', commit('second')], directory);
+  const third = commit('third');
+  expect(lastReleaseTag(directory)).toBe('v1.0.1');
+  git(['update-ref', 'refs/tags/v1.1.0', third], directory);
+  expect(lastReleaseTag(directory), 'a release is not compared with itself').toBe('v1.0.1');
 });

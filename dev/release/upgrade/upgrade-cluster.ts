@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fingerprint } from '../../fixtures/fingerprint.ts';
 import { PeerProcess } from '../../processes/cluster/peer-process.ts';
 import { freeAddress } from '../../processes/cluster/ports.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
@@ -56,10 +55,6 @@ export class UpgradeCluster {
     await Promise.all(ids.map((id) => this.#start(id, build)));
   }
 
-  kindOf(id: string): ServerOptions['kind'] | undefined {
-    return this.#kinds[id];
-  }
-
   /** Restarts a member on the given build and transfers leadership to it. */
   async roll(id: string, build: Build, needsSnapshot: boolean): Promise<void> {
     await this.#stop(id);
@@ -80,19 +75,6 @@ export class UpgradeCluster {
     // Make the next restart read both a snapshot and later entries written by this build.
     await this.#snapshotAll();
     await this.#waitForWrites('');
-  }
-
-  /**
-   * Stops a member and starts it on a build that is expected to exit. The member stays stopped.
-   * Returns the build's output, and fingerprints of the data directory before and after.
-   */
-  async failToStart(id: string, build: Build) {
-    await this.#stop(id);
-    const before = await fingerprint(join(this.#directory, id));
-    const member = this.#spawn(id, build);
-    await this.#until(`${id} to exit with ${build.name}`, async () => member.hasExited);
-    await member.exited;
-    return { log: member.log, before, after: await fingerprint(join(this.#directory, id)) };
   }
 
   /** Returns each member's state once it has applied all writes acknowledged before this call. */

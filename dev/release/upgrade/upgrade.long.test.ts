@@ -1,18 +1,18 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { GENEROUS_MS } from '../../fixtures/real-world.ts';
 import { killChildren } from '../../processes/cluster/program.ts';
 import { ROOT } from '../../root.ts';
-import { lastRelease, RC2_COMMIT } from '../history.ts';
+import { lastReleaseTag, RELEASES } from '../history.ts';
 import { buildRelease } from './build-release.ts';
 import { type State, UpgradeCluster } from './upgrade-cluster.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
-const { commit, why } = lastRelease();
-const released = { name: 'the last release', root: directory };
+const tag = lastReleaseTag();
 const current = { name: 'the current build', root: ROOT };
+const released = tag === null ? current : { name: tag, root: directory };
 
 /**
  * Each step names the member to restart, its new build, and whether it must install a snapshot. In
@@ -29,8 +29,11 @@ const STEPS = [
 ] as const;
 
 beforeAll(async () => {
-  console.log(`the last release is commit ${commit}: ${why}`);
-  await buildRelease(commit, directory);
+  console.log(`upgrading from ${released.name}`);
+  if (tag !== null) return await buildRelease(tag, directory);
+  // Each version has fixtures, so a second folder means that this clone lacks a tag.
+  const versions = await readdir(join(ROOT, RELEASES));
+  expect(versions, 'the last release has no tag: fetch the full history and tags').toHaveLength(1);
 });
 afterAll(async () => {
   await killChildren();
@@ -39,25 +42,11 @@ afterAll(async () => {
 
 const isJob = (line: string): boolean => line.startsWith('job ');
 
-/** 1.0.0-rc.2 cannot read LMDB blocks. Every later release must support the rollback. */
-const canRollBackLMDB = commit !== RC2_COMMIT;
-
-/** Checks that the last release refuses a member's data, and that the member can then resume. */
-async function expectRefusedRollback(cluster: UpgradeCluster, id: string): Promise<void> {
-  const { log, before, after } = await cluster.failToStart(id, released);
-  expect(log).toContain('ERR_STORE_VERSION');
-  expect(log).toContain('written by a newer release');
-  expect(after).toEqual(before);
-  await cluster.roll(id, current, false);
-}
-
 /** Rolls forward and back, and checks every member after each step. */
 async function rollAll(cluster: UpgradeCluster, check: (state: State) => void): Promise<void> {
   await cluster.startAll(released);
   for (const [id, build, needsSnapshot] of STEPS) {
-    const isRefused = build === released && cluster.kindOf(id) === 'lmdb' && !canRollBackLMDB;
-    if (isRefused) await expectRefusedRollback(cluster, id);
-    else await cluster.roll(id, build, needsSnapshot);
+    await cluster.roll(id, build, needsSnapshot);
     const states = await cluster.states();
     const longest = states
       .map(({ lines }) => lines)
