@@ -3,8 +3,13 @@ name: nightly
 
 on:
   schedule:
-    - cron: '17 2 * * *'
+    - cron: '17 2 * * *' # The release jobs
+    - cron: '17 5 * * 0' # The weekly jobs
   workflow_dispatch:
+    inputs:
+      name:
+        description: A job, or a group (release, weekly, on-demand, node or all)
+        default: release
 
 permissions:
   contents: read
@@ -21,7 +26,9 @@ jobs:
           persist-credentials: false
       - id: list
         shell: bash
-        run: .ci/nightly list | jq -nRr '"jobs=\([inputs])"' >>"$GITHUB_OUTPUT"
+        env:
+          NAME: ${{ inputs.name || (github.event.schedule == '17 5 * * 0' && 'weekly' || 'release') }}
+        run: .ci/nightly list "$NAME" | jq -nRr '"jobs=\([inputs])"' >>"$GITHUB_OUTPUT"
 
   run:
     name: ${{ matrix.job }}

@@ -25,8 +25,6 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: .ci/run
-      - run: .ci/nightly node-24 sqlite
-        if: github.ref_type == 'tag'
 
   readme:
     strategy:
