@@ -22,6 +22,13 @@ it('writes the documented layout', () => {
   expect(encoded()).toEqual(seal(expected, 2));
 });
 
+it('reads a plain log record as a block of one entry', () => {
+  for (const log of LOGS) {
+    const block = new LogBlock(log.index, encodeLog(log).record, log.index);
+    expect(block.entries(block)).toEqual([log]);
+  }
+});
+
 it('starts a new block at the size limit, and gives a larger entry its own', () => {
   const sizes = [30_000, 30_000, 30_000, MAX_BLOCK_BYTES, 1, 1];
   const logs = commands(1, 6).map((log, at) => ({ ...log, data: new Uint8Array(sizes[at] ?? 0) }));
