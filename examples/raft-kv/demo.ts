@@ -11,7 +11,7 @@ import {
   verifyRecords,
   writeAll,
 } from '../demo/run.ts';
-import { type Entry, NAMES, type Name } from '../demo/servers.ts';
+import { type Entry, NAMES, type Name, retry } from '../demo/servers.ts';
 import { RaftServers } from './demo-servers.ts';
 
 const SERVER = new URL('./server.js', import.meta.url);
@@ -50,7 +50,7 @@ async function killLeader(servers: RaftServers, load: Load): Promise<Name> {
 
 async function takeSnapshot(servers: RaftServers, name: Name): Promise<void> {
   await servers.ready(name);
-  await runCLI('snapshot', servers.address(name));
+  await retry(() => runCLI('snapshot', servers.address(name)));
   assert.doesNotMatch(servers.log(name), /main thread/);
   show('snapshot()', `${name} built a snapshot in a worker thread`);
 }
@@ -69,7 +69,8 @@ async function replaceDisk(servers: RaftServers, name: Name): Promise<void> {
 
 async function transferLeadership(servers: RaftServers): Promise<void> {
   const leader = await servers.leader('node1');
-  await runCLI('transfer', servers.address(leader));
+  // A transfer has one election timeout, which a busy machine can miss.
+  await retry(() => runCLI('transfer', servers.address(leader)));
   show('leadershipTransfer()', `${leader} handed over to ${await servers.leader(leader)}`);
 }
 

@@ -114,6 +114,12 @@ async function serve(options: Options): Promise<void> {
   await store.close();
 }
 
+function isHungDisk(error: unknown): boolean {
+  const { code, cause } = Object(error);
+  if (code === 'ERR_STORE_TIMEOUT' || code === 'ERR_SHUTDOWN_INCOMPLETE') return true;
+  return cause !== undefined && isHungDisk(cause);
+}
+
 const options = parseOptions();
 try {
   await (options.isInit ? init(options) : serve(options));
@@ -122,6 +128,6 @@ try {
   logger.error({ error }, options.isInit ? 'init failed' : 'the server stopped');
   // `process.exit` waits for the thread pool, which never finishes if the disk is hung. This
   // listener runs after the one that flushes the log.
-  if (!options.isInit) process.on('exit', () => process.kill(process.pid, 'SIGKILL'));
+  if (isHungDisk(error)) process.on('exit', () => process.kill(process.pid, 'SIGKILL'));
   process.exit(1);
 }
