@@ -291,8 +291,7 @@ async function compare(sequence: readonly Step[]): Promise<void> {
       hasFormerMember ||= leader.status().members.length === 1;
       const peerSnapshotIndex = snapshotIndexOf(other);
       const isEntry = /^apply|voter$|^removeServer$/i.test(step.name);
-      for (const subject of [real, fake])
-        subject.record(() => call(subject, step, server), isEntry);
+      real.record(() => call(real, step, server), isEntry);
       // `loseLeadership` fails every pending command, as if none were committed yet. The real
       // node has committed them, so the two are comparable only if there are none.
       if (step.name === 'loseLeadership' && !real.results.includes('pending')) {
@@ -300,6 +299,18 @@ async function compare(sequence: readonly Step[]): Promise<void> {
       }
       if (step.name === 'gainLeadership') other.leadershipTransferToServer(self.id, self.address);
       await settle();
+      // After sending a snapshot, a real leader may list its former members in one extra no-op,
+      // before or after the step's own entry. On the fake node, a barrier takes that index.
+      const mayHaveNoop = hasFormerMember && snapshotIndexOf(other) !== peerSnapshotIndex;
+      const isNoopFirst =
+        mayHaveNoop && leader.getConfiguration().index() === fakeRaft.lastIndex() + 2;
+      if (isNoopFirst) fakeRaft.barrier();
+      fake.record(() => call(fake, step, server), isEntry);
+      await new Promise(setImmediate);
+      const isNoopLast = mayHaveNoop && !isNoopFirst && leader.lastIndex() > fakeRaft.lastIndex();
+      if (isNoopLast) fakeRaft.barrier();
+      // Unlike a no-op, a barrier moves the next snapshot's index, so both logs must end with one.
+      if (isNoopFirst || isNoopLast) for (const raft of [leader, fakeRaft]) raft.barrier();
       if (step.name === 'gainLeadership' && leader.state() === RaftState.Leader) {
         fakeRaft.gainLeadership();
       } else if (other.state() === RaftState.Leader && fakeRaft.leader() !== peer.address) {
@@ -310,9 +321,6 @@ async function compare(sequence: readonly Step[]): Promise<void> {
         if (isTold && isMember) fakeRaft.loseLeadership({ id: peer.id, address: peer.address });
       }
       await settle();
-      // After sending a snapshot, a real leader lists its former members in an extra no-op entry.
-      // A fake node sends no snapshots, so the indexes differ from then on.
-      if (hasFormerMember && snapshotIndexOf(other) !== peerSnapshotIndex) return;
       expect(fake.view()).toEqual(real.view());
       // A real node waits only so long for its state machine, and a fake node ignores timeouts.
       if (leader.state() === RaftState.Shutdown) for (const { fsm } of [real, fake]) fsm.resume();
@@ -342,6 +350,16 @@ it('fails a bootstrap like a real node after it has demoted itself', async () =>
     { ...step, name: 'demoteVoter' },
     { ...step, name: 'bootstrapCluster' },
   ]);
+});
+
+it.each([
+  ['removeServer', 'restore', 'addVoter', 'snapshot', 'apply'],
+  ['removeServer', 'restore', 'addNonvoter', 'snapshot', 'apply'],
+  ['removeServer', 'addVoter', 'restore', 'snapshot', 'apply'],
+] as const)('behaves like a real node after %s, %s and %s', async (...names) => {
+  const step = { command: 'valid', server: 'peer', timeout: 'none', offset: 0 } as const;
+  expect.assertions(names.length);
+  await compare(names.map((name) => ({ ...step, name })));
 });
 
 it.each(['waitForApplied', 'readIndex'] as const)(
