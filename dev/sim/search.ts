@@ -2,6 +2,6 @@
 export interface Search {
   /** Runs one seed. Returns a description of the failure, or `null` if it passed. */
   run(seed: number): Promise<string | null>;
-  /** Summarizes all runs so far in one line. */
+  /** Summarizes all runs so far. */
   describe(): string;
 }

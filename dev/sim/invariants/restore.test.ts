@@ -29,6 +29,18 @@ function keepFollowing(fixture: CheckerFixture, flags: readonly boolean[], silen
   fixture.step('b', { term: 1, leader: 'sim:a' });
 }
 
+/** `b` rejects the first of `count` snapshots at 2000 ms, and still follows `a` at `atMs`. */
+function failSnapshot(fixture: CheckerFixture, count: number, atMs: number): void {
+  fixture.elect(2);
+  const requests = Array.from({ length: count }, () => new InstallSnapshotRequest({ term: 1 }));
+  for (const request of requests) fixture.checker.requestArrived('sim:b', request);
+  heartbeat(fixture, true);
+  fixture.nowMs = 2000;
+  fixture.checker.errorSent('sim:b', requests[0] ?? expect.unreachable());
+  fixture.nowMs = atMs;
+  fixture.step('b', { term: 1, leader: 'sim:a' });
+}
+
 /** The FSM of the leader `a` restores a user snapshot at index 9, at 10 ms. */
 function restoreFSM(fixture: CheckerFixture): void {
   fixture.elect(2);
@@ -87,6 +99,20 @@ const scenarios: Scenarios = {
     heartbeat(fixture, true);
     fixture.nowMs = 1300;
     fixture.step('b', { term: 1, leader: 'sim:a' });
+  }),
+
+  'accepts postponing an election just after a snapshot has failed': passes((fixture) =>
+    failSnapshot(fixture, 1, 2100),
+  ),
+
+  'rejects postponing an election long after a snapshot has failed': breaks(
+    'postponed-elections-bounded',
+    (fixture) => failSnapshot(fixture, 1, 3300),
+  ),
+
+  'accepts postponing an election while a second snapshot is received': passes((fixture) => {
+    failSnapshot(fixture, 2, 3300);
+    expect(fixture.checker.facts.exemptions.describe()).toBe('exemptions: installing-snapshot 1');
   }),
 
   'accepts an expired lease within the grace period': passes((fixture) =>

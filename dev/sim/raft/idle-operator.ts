@@ -1,12 +1,13 @@
 import { type ServerID, votersOf } from '../../../raft/configuration.ts';
-import { hasCode } from '../../../raft/errors.ts';
 import type { Future } from '../../../raft/future.ts';
 import type { RaftNode } from '../../../raft/node.ts';
+import type { Exemption } from '../../../testing/sim/checker/exemptions.ts';
 import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import { isMember, isVoter } from '../../../testing/sim/checker/reference-rules.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { type Action, exemptionForLoss, exemptionForRefusal } from './idle-exemptions.ts';
 import type { Recoveries } from './operator/recoveries.ts';
 
 /**
@@ -32,14 +33,14 @@ export interface IdleTiming {
 }
 
 /** Something that an operator asks the leader to do. */
-interface Operation {
-  /** Completes the sentence "an idle cluster could not ...". */
-  readonly what: string;
+interface Operation extends Action {
   readonly maxCalls: number;
   readonly retryMs: number;
   call(raft: RaftNode): Future<unknown>;
   /** Judges the result of a call. */
   isDone(error: Error | null): boolean;
+  /** Returns an exemption if the call was right to fail. */
+  exemptionFor?(error: Error | null): Exemption | null;
 }
 
 /**
@@ -75,12 +76,14 @@ export class IdleOperator {
   async #transferTo(target: SimNode): Promise<void> {
     if (target.isLost || target === this.#cluster.newestLeader()) return;
     await this.#perform({
-      what: `transfer leadership to ${target.id}`,
+      kind: 'transfer leadership to',
+      id: target.id,
       maxCalls: MAX_TRANSFER_CALLS,
       retryMs: this.#timing.electionTimeoutMs,
       call: (raft) => raft.leadershipTransferToServer(target.id, target.address),
+      isDone: () => target === this.#cluster.newestLeader(),
       // A client's last membership change may still remove or demote the target.
-      isDone: () => target === this.#cluster.newestLeader() || this.#hasLostVote(target),
+      exemptionFor: () => (this.#hasLostVote(target) ? 'target-not-voter' : null),
     });
   }
 
@@ -91,18 +94,24 @@ export class IdleOperator {
 
   #add(node: SimNode): Promise<void> {
     return this.#perform({
-      what: `add ${node.id}`,
+      kind: 'add',
+      id: node.id,
       maxCalls: MAX_CHANGE_CALLS,
       retryMs: CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs,
       call: (raft) => raft.addVoter(node.id, node.address),
-      isDone: (error) =>
-        error === null || needsReset(node, error) || this.#recoveries.isInOldCluster(node),
+      isDone: (error) => error === null,
+      exemptionFor: (error) =>
+        exemptionForRefusal(error, {
+          mayLackClusterID: node.world.profile.oldNodes || !node.knowsCluster,
+          oldClusterID: this.#recoveries.isInOldCluster(node) ? node.clusterID : null,
+        }),
     });
   }
 
   #remove(id: ServerID): Promise<void> {
     return this.#perform({
-      what: `remove ${id}`,
+      kind: 'remove',
+      id,
       maxCalls: MAX_CHANGE_CALLS,
       retryMs: CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs,
       call: (raft) => raft.removeServer(id),
@@ -110,25 +119,43 @@ export class IdleOperator {
     });
   }
 
-  async #perform({ what, maxCalls, retryMs, call, isDone }: Operation): Promise<void> {
+  async #perform(operation: Operation): Promise<void> {
+    const { kind, id, maxCalls, retryMs, call, isDone, exemptionFor } = operation;
     const { checker, write } = this.#cluster.world;
-    const countLost = (): number => this.#cluster.nodes.filter(({ isLost }) => isLost).length;
-    const lost = countLost();
+    const survivorsAtStart = this.#survivors().length;
     let error: Error | null = null;
     for (let calls = 0; calls < maxCalls && checker.violation === null; ) {
       const before = this.#timing.progress();
-      write?.('--', `the operator tries to ${what}`);
+      write?.('--', `the operator tries to ${kind} ${id}`);
       error = await this.#callLeader(call);
       // A transfer resolves before its target has won the election.
       await this.#leader();
-      // A server stops for good when it reads an entry that an earlier fault has corrupted.
-      if (isDone(error) || countLost() > lost) return;
+      if (isDone(error)) return;
+      const exemption =
+        exemptionFor?.(error) ?? this.#exemptionForLoss(operation, survivorsAtStart);
+      if (exemption !== null) {
+        checker.facts.exemptions.add(exemption);
+        return;
+      }
       await this.#timing.sleep(retryMs);
       // A call may time out for as long as a slow follower is catching up.
       if (this.#timing.progress() === before) calls += 1;
     }
     const reason = error?.message ?? 'another server was elected';
-    checker.violated('liveness', `an idle cluster could not ${what}: ${reason}`);
+    checker.violated('liveness', `an idle cluster could not ${kind} ${id}: ${reason}`);
+  }
+
+  /** A server is lost when it reads an entry that an earlier fault has corrupted. */
+  #exemptionForLoss(action: Action, survivorsAtStart: number): Exemption | null {
+    const { facts } = this.#cluster.world.checker;
+    const configuration = facts.committedConfiguration(facts.committedUpTo);
+    const survivors = this.#survivors();
+    if (configuration === undefined || survivors.length >= survivorsAtStart) return null;
+    return exemptionForLoss(action, configuration, survivors);
+  }
+
+  #survivors(): ServerID[] {
+    return this.#cluster.nodes.filter(({ isLost }) => !isLost).map(({ id }) => id);
   }
 
   async #callLeader(call: Operation['call']): Promise<Error | null> {
@@ -186,11 +213,4 @@ export class IdleOperator {
     const remaining = votersOf(leader.raft.getConfiguration().configuration()).length - 1;
     return 2 * (voters.length - 1) > remaining ? voters.filter((node) => node !== leader) : [];
   }
-}
-
-/** True if the leader refuses a server's data, and no cluster ID could have proved its origin. */
-function needsReset(node: SimNode, error: Error): boolean {
-  const mayLackClusterID = node.world.profile.oldNodes || !node.knowsCluster;
-  const isRefused = hasCode(error, 'ERR_SERVER_NOT_READY') && error.message.includes('reset DIR');
-  return mayLackClusterID && isRefused;
 }

@@ -1,4 +1,5 @@
 import type { Random } from '../../../internal/random.ts';
+import type { ExemptionCounts } from '../../../testing/sim/checker/exemptions.ts';
 import type { Violation } from '../../../testing/sim/checker/invariant-checker.ts';
 import type { FaultKind } from '../../../testing/sim/faults/fault-kinds.ts';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
@@ -77,6 +78,8 @@ export interface SimulationResult {
   readonly builds: ReadonlyMap<BuildEvent, number>;
   /** How often each race or fault of a worker FSM occurred. */
   readonly threads: ReadonlyMap<ThreadEvent, number>;
+  /** The exemptions that the checks used. */
+  readonly exemptions: ExemptionCounts;
   /** The longest period without progress after the last fault, in election timeouts. */
   readonly recoveryTimeouts: number;
 }

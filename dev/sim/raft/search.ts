@@ -1,3 +1,4 @@
+import { ExemptionCounts } from '../../../testing/sim/checker/exemptions.ts';
 import type { Search } from '../search.ts';
 import { shrink } from '../shrink.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
@@ -8,6 +9,7 @@ export class RaftSearch implements Search {
   readonly #options: Omit<SimulationOptions, 'seed'>;
   readonly #printTrace: ((text: string) => void) | null;
   readonly #results: SimulationResult[] = [];
+  readonly #exemptions = new ExemptionCounts();
 
   /** @param printTrace receives a passing run's trace; `null` disables tracing, which is faster */
   constructor(
@@ -23,6 +25,7 @@ export class RaftSearch implements Search {
     const isQuiet = this.#printTrace === null;
     const result = await runSimulation(isQuiet ? { ...options, traceLines: 0 } : options);
     if (result.violation !== null) return describeShrunk(options);
+    this.#exemptions.addAll(result.exemptions);
     this.#results.push(result);
     this.#printTrace?.([...result.trace, describeClean(result)].join('\n'));
     return null;
@@ -31,7 +34,7 @@ export class RaftSearch implements Search {
   describe(): string {
     const longestWait = this.#results.reduce((max, run) => Math.max(max, run.recoveryTimeouts), 0);
     const loadedMs = this.#sum(({ loadedMs }) => loadedMs);
-    return [
+    const totals = [
       `${this.#sum(({ events }) => events)} steps`,
       `${this.#sum(({ faultNumbers }) => faultNumbers.length)} faults`,
       `${(this.#sum(({ virtualMs }) => virtualMs) / 60_000).toFixed(1)} virtual minutes`,
@@ -41,6 +44,7 @@ export class RaftSearch implements Search {
       `${this.#sum(({ isDecided }) => (isDecided ? 0 : 1))} histories undecided`,
       `longest stall ${longestWait.toFixed(1)} election timeouts`,
     ].join(', ');
+    return `${totals}\n  ${this.#exemptions.describe()}`;
   }
 
   #sum(of: (result: SimulationResult) => number): number {

@@ -183,6 +183,7 @@ class Simulation {
       faultNumbers: this.#injector.faultNumbers,
       builds: this.#builders.counts,
       threads: this.#threads.counts,
+      exemptions: this.#checker.facts.exemptions,
       recoveryTimeouts: this.#longestWaitMs / this.#longestElectionTimeoutMs(),
     };
   }
@@ -208,6 +209,8 @@ class Simulation {
     this.#cluster.world.network.shareAdvertisedAddress([]);
     // Where followers cannot wait for a blocked leader, the block is itself a fault.
     if (!toleratesBlockingRestores(this.#cluster, this.#options.durableShare)) {
+      const { restoreBlockMs } = this.#cluster.world.profile;
+      if (restoreBlockMs > 0) this.#checker.facts.exemptions.add('blocking-restore');
       for (const node of this.#cluster.nodes) node.blocksInRestores = false;
     }
     const disks = this.#cluster.nodes.flatMap((node) => node.disks);
@@ -240,15 +243,20 @@ class Simulation {
 
   /** Checks convergence, first retrying any restore with an unknown outcome, as the docs advise. */
   async #recover(): Promise<void> {
-    const { restoresInDoubt } = this.#checker.facts;
+    const { restoresInDoubt, exemptions } = this.#checker.facts;
     const isCertain = (): boolean => restoresInDoubt.size === 0;
     const limitMs = this.#progressLimitMs();
     const mayHaveDiverged = !isCertain() && !this.#cluster.world.profile.readableSinks;
     restoreAgain(this.#cluster, this.#longestElectionTimeoutMs() / 10);
     if (isCertain() || (await this.#waitWithProgress(isCertain, limitMs))) {
-      if (mayHaveDiverged) await this.#until(() => this.#membersAgree(), MAX_BACKOFF_MS);
+      if (mayHaveDiverged) {
+        exemptions.add('diverged-server');
+        await this.#until(() => this.#membersAgree(), MAX_BACKOFF_MS);
+      }
       await this.#checkLiveness();
-    } else if (!cannotRestoreAgain(this.#cluster)) {
+    } else if (cannotRestoreAgain(this.#cluster)) {
+      exemptions.add('restore-too-early');
+    } else {
       this.#checker.violated('liveness', `no restore succeeded in ${limitMs} ms without faults`);
     }
   }
@@ -361,14 +369,14 @@ class Simulation {
    */
   #checkClusterID(): void {
     const { nodes, world } = this.#cluster;
-    if (world.profile.oldNodes) return;
     const members = this.#members();
     for (const { id, raft } of nodes) {
       if (!members.has(id)) continue;
       const { cluster_id: clusterID } = raft?.stats() ?? {};
       // The ID is in the first no-op, which follows the initial configuration.
       if (raft === null || raft.appliedIndex() < 2 || clusterID !== '') continue;
-      this.#checker.violated('one-cluster-id', `${id} does not know its cluster ID`);
+      if (world.profile.oldNodes) this.#checker.facts.exemptions.add('no-cluster-id');
+      else this.#checker.violated('one-cluster-id', `${id} does not know its cluster ID`);
     }
   }
 

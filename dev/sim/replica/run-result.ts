@@ -1,3 +1,4 @@
+import type { ExemptionCounts } from '../../../testing/sim/checker/exemptions.ts';
 import type { Violation } from '../../../testing/sim/checker/invariant-checker.ts';
 import type { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
 import { triggerKinds } from '../../../testing/sim/faults/triggers.ts';
@@ -26,6 +27,8 @@ export interface RunResult {
   readonly faultNumbers: readonly number[];
   /** Event counters, by name. */
   readonly counts: Readonly<Record<string, number>>;
+  /** The exemptions that the checks used. */
+  readonly exemptions: ExemptionCounts;
   /** The longest client wait in milliseconds, by operator procedure. */
   readonly longestWaitsMs?: ReadonlyMap<string, number>;
 }
@@ -43,6 +46,7 @@ export function buildRunResult(
     trace: trace.tail(),
     traceHash: trace.hash,
     faultNumbers,
+    exemptions: checker.facts.exemptions,
     counts: {
       steps: scheduler.eventsRun,
       'virtual seconds': Math.round(scheduler.nowMs / 1000),

@@ -1,3 +1,4 @@
+import { ExemptionCounts } from '../../../testing/sim/checker/exemptions.ts';
 import type { Search } from '../search.ts';
 import { shrink } from '../shrink.ts';
 import { runDiagnosis } from './diagnosis/run.ts';
@@ -28,6 +29,7 @@ class ReplicaSearch implements Search {
   readonly #scenarios: readonly Scenario[];
   readonly #printing: PrintOptions;
   readonly #totals = new Map<string, number>();
+  readonly #exemptions = new ExemptionCounts();
   readonly #longestWaitsMs = new Map<string, number>();
 
   constructor(scenarios: readonly Scenario[], printing: PrintOptions) {
@@ -47,6 +49,7 @@ class ReplicaSearch implements Search {
     const { printTrace } = this.#printing;
     const result = await scenario({ seed, traceLines: printTrace === null ? 0 : KEPT_LINES });
     if (result.violation !== null) return this.#describeShrunk(scenario, seed);
+    this.#exemptions.addAll(result.exemptions);
     for (const [name, count] of Object.entries(result.counts)) {
       this.#totals.set(name, (this.#totals.get(name) ?? 0) + count);
     }
@@ -63,7 +66,7 @@ class ReplicaSearch implements Search {
       this.#longestWaitsMs,
       ([procedure, ms]) => `${procedure}: a client waited up to ${(ms / 1000).toFixed(1)} s`,
     );
-    return [totals, ...waits.sort()].join('\n  ');
+    return [totals, this.#exemptions.describe(), ...waits.sort()].join('\n  ');
   }
 
   /** Shrinks a failing run to a minimal set of faults and describes it. */

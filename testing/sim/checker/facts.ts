@@ -1,6 +1,7 @@
 import type { Configuration, ServerID } from '../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { ExemptionCounts } from './exemptions.ts';
 import { type ConfigurationFact, type EntryFact, hashOfLog, IN_SNAPSHOT } from './log-facts.ts';
 import type { NodeView } from './node-view.ts';
 import { type ConfigurationCheck, PendingChecks } from './pending-checks.ts';
@@ -32,6 +33,8 @@ export class Facts {
   readonly replies = new ReplyTracker();
   /** The servers that a client has asked to add as voters with `{ unchecked: true }`. */
   readonly uncheckedVoters = new Set<ServerID>();
+  /** The exemptions that the checks have used. */
+  readonly exemptions = new ExemptionCounts();
   readonly #now: () => number;
   readonly #leaders = new Map<number, ServerID>();
   readonly #entries = new Map<number, EntryFact>();

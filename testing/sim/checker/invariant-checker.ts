@@ -42,6 +42,8 @@ export interface Watcher {
   requestArrived?(node: NodeView, request: RPCRequest): void;
   /** A node replied to a request. */
   replySent?(node: NodeView, request: RPCRequest, reply: RPCReply, to: NodeView | undefined): void;
+  /** A node responded to a request with an error. Pipelined requests may not be reported. */
+  errorSent?(node: NodeView, request: RPCRequest): void;
   /** A node read a reply. */
   replyReceived?(node: NodeView): void;
   /** A node's connection attempt to `to` was refused. */
@@ -221,6 +223,12 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
     this.facts.replies.replySent(node.id, request, reply, this.facts.nowMs);
     const receiver = this.#byName.get(to);
     for (const handler of this.#handlersFor('replySent')) handler(node, request, reply, receiver);
+  }
+
+  /** A node responded with an error. */
+  errorSent(from: ServerAddress, request: RPCRequest): void {
+    const node = this.#node(from);
+    for (const handler of this.#handlersFor('errorSent')) handler(node, request);
   }
 
   /** A node read a reply. */

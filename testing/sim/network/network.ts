@@ -34,6 +34,8 @@ export interface NetworkWatcher {
   requestArrived?(to: ServerAddress, request: RPCRequest): void;
   /** `from` sent a reply. */
   replySent(from: ServerAddress, to: ServerAddress, request: RPCRequest, reply: RPCReply): void;
+  /** `from` responded with an error instead of a reply. */
+  errorSent?(from: ServerAddress, request: RPCRequest): void;
   /** The process at `to` read a reply, which may have waited for it during a pause. */
   replyReceived?(to: ServerAddress, reply: RPCReply): void;
   /** A connection from `from` was refused, or closed without a response. */

@@ -242,6 +242,8 @@ export class SimTransport
         const copy = response === null ? null : copyMessage(response, isLegacy);
         if (copy !== null && error === null) {
           this.#network.watcherOf(address).replySent(address, this.address, request, copy);
+        } else {
+          this.#network.watcherOf(address).errorSent?.(address, request);
         }
         respond({ response: copy, error: error === null ? null : new Error(error.message) });
       });

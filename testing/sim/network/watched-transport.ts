@@ -345,6 +345,8 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
         const watcher = this.#network.watcherOf(this.address);
         watcher.replySent(this.address, to, rpc.command, response);
         delivery.replySent(rpc.command, response);
+      } else {
+        this.#network.watcherOf(this.address).errorSent?.(this.address, rpc.command);
       }
       rpc.respond(response, error);
     });

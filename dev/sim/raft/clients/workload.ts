@@ -97,7 +97,10 @@ export class Workload {
   checkHistory(): boolean {
     const { checker, profile } = this.#cluster.world;
     // A user restore replaces the state, which a history of writes cannot model.
-    if (profile.userRestores || checker.facts.hasUserRestores) return true;
+    if (profile.userRestores || checker.facts.hasUserRestores) {
+      checker.facts.exemptions.add('history-with-restores');
+      return true;
+    }
     const { violation: complaint, isDecided } = this.#history.check();
     if (complaint !== null) checker.violated('linearizable-history', complaint);
     return isDecided;

@@ -50,7 +50,7 @@ export class Recoveries {
 
   /**
    * True if `node` has a cluster ID that a recovery has replaced. A delayed request from the old
-   * cluster can reach a server after its disk has been emptied.
+   * cluster can reach a server after its disk has been emptied, because it keeps its address.
    */
   isInOldCluster(node: SimNode): boolean {
     return node.knowsCluster && this.#oldClusterIDs.has(node.clusterID);

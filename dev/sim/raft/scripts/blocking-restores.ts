@@ -104,7 +104,10 @@ export function interruptBlockedLeader(cluster: SupervisedCluster, random: Rando
     const running = cluster.nodes.filter(({ raft, hasStopped }) => raft !== null && !hasStopped);
     const restored = running.filter(({ fsm }) => (fsm?.state.index ?? 0) >= index);
     if (restored.length === 0 || restored.length === running.length) return;
-    if (!profile.readableSinks && restored.every((node) => node === leader)) return;
+    if (!profile.readableSinks && restored.every((node) => node === leader)) {
+      checker.facts.exemptions.add('unreadable-sink');
+      return;
+    }
     const ids = restored.map(({ id }) => id).join(', ');
     checker.violated('failed-restores-roll-back', `only ${ids} kept the restored state`);
   };

@@ -1,5 +1,7 @@
+import type { RPCRequest } from '../../../../raft/ports/messages.ts';
 import { RaftState } from '../../../../raft/state.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { isHeartbeat } from '../../checker/reference-rules.ts';
 
 /** A timer may fire this late. */
@@ -9,7 +11,7 @@ const SLACK_MS = 25;
 interface Waiting {
   /** How long it may postpone an election; 0 once the announcement is withdrawn. */
   readonly graceMs: number;
-  /** When it was last busy with its disk or FSM. */
+  /** When it was last busy with its disk, its FSM or a snapshot. */
   busyMs: number;
 }
 
@@ -22,30 +24,35 @@ export const postponedElectionsBounded: Invariant = {
   source: 'docs/reference/configuration.md (restoreGracePeriod)',
   watch(facts, violated) {
     const waiting = new Map<string, Waiting>();
-    /** Installing a snapshot suspends the heartbeat timer, and every reply but a heartbeat's. */
-    const installing = new Set<string>();
+    /** Each node's pending InstallSnapshot requests, which suspend its heartbeat timer. */
+    const installing = new Map<string, Set<RPCRequest>>();
+    const markBusy = ({ id }: NodeView): void => {
+      const follower = waiting.get(id);
+      if (follower !== undefined) follower.busyMs = facts.nowMs;
+    };
+    const endInstallation = (node: NodeView, request: RPCRequest): void => {
+      if (installing.get(node.id)?.delete(request)) markBusy(node);
+    };
     return {
       started({ id }) {
         waiting.delete(id);
         installing.delete(id);
       },
-      requestArrived({ id }, { kind }) {
-        if (kind !== 'InstallSnapshotRequest') return;
-        waiting.delete(id);
-        installing.add(id);
+      requestArrived({ id }, request) {
+        if (request.kind !== 'InstallSnapshotRequest') return;
+        installing.set(id, new Set(installing.get(id)).add(request));
       },
-      replySent({ id, profile, restoreGraceMs }, request, reply) {
-        if (!isHeartbeat(request)) installing.delete(id);
-        if (!isHeartbeat(request) || installing.has(id)) return;
+      errorSent: endInstallation,
+      replySent(node, request, reply) {
+        const { id, profile, restoreGraceMs } = node;
+        endInstallation(node, request);
+        if (!isHeartbeat(request)) return;
         const isAnnounced = request.restoring === true;
         if (!('success' in reply && reply.success) || !(isAnnounced || waiting.has(id))) return;
         const graceMs = isAnnounced && !profile.preVoteDisabled ? restoreGraceMs : 0;
         waiting.set(id, { graceMs, busyMs: facts.nowMs });
       },
-      writeSynced({ id }) {
-        const follower = waiting.get(id);
-        if (follower !== undefined) follower.busyMs = facts.nowMs;
-      },
+      writeSynced: markBusy,
       stepped(node) {
         const { id, raft, profile } = node;
         const follower = waiting.get(id);
@@ -60,6 +67,11 @@ export const postponedElectionsBounded: Invariant = {
         const sinceMs = Math.max(node.lastContactMs ?? 0, node.resumedMs, follower.busyMs);
         const silentMs = facts.nowMs - sinceMs;
         if (silentMs <= follower.graceMs + 2 * profile.heartbeatTimeoutMs + SLACK_MS) return;
+        if (installing.get(id)?.size) {
+          facts.exemptions.add('installing-snapshot');
+          markBusy(node);
+          return;
+        }
         violated(`${id} still follows a leader that has been silent for ${silentMs.toFixed()} ms`);
       },
     };

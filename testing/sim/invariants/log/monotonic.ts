@@ -32,8 +32,11 @@ export const monotonic: Invariant = {
       term !== undefined &&
       facts.entry(index, term) === undefined &&
       facts.committedAt(index)?.term !== term;
-    const isLost = (index: number, term: number | undefined): boolean =>
-      index <= facts.committedUpTo && !isReplaced(index, term);
+    const isLost = (index: number, term: number | undefined): boolean => {
+      if (index <= facts.committedUpTo && !isReplaced(index, term)) return true;
+      facts.exemptions.add('interrupted-restore');
+      return false;
+    };
     return {
       started(node) {
         marks.delete(node.id);

@@ -22,7 +22,10 @@ export const snapshotConfigurationMatches: Invariant = {
     const restored = new Set<number>();
     const check = ({ node, meta }: Written): void => {
       // An interrupted restore is not part of the history that a later leader commits.
-      if (restored.has(meta.index) && facts.committedAt(meta.index)?.term !== meta.term) return;
+      if (restored.has(meta.index) && facts.committedAt(meta.index)?.term !== meta.term) {
+        facts.exemptions.add('interrupted-restore');
+        return;
+      }
       const expected = facts.committedConfiguration(meta.index);
       if (expected === undefined) return;
       const found = describeServers(meta.configuration);

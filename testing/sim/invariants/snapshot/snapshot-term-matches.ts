@@ -20,8 +20,12 @@ export const snapshotTermMatches: Invariant = {
         const hasLed = facts.leaderOf(term) === id && raft?.currentTerm() === term;
         if (hasLed && disk.issued.lastIndex < index) restored.add(index);
         const entry = facts.committedAt(index);
-        if (entry === undefined || entry.hash === IN_SNAPSHOT || restored.has(index)) return;
+        if (entry === undefined || entry.hash === IN_SNAPSHOT) return;
         if (entry.term === term) return;
+        if (restored.has(index)) {
+          facts.exemptions.add('interrupted-restore');
+          return;
+        }
         violated(
           `${id} has a snapshot at index ${index} with term ${term}, expected ${entry.term}`,
         );

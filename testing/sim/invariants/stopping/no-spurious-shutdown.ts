@@ -34,7 +34,10 @@ export const noSpuriousShutdown: Invariant = {
           violated(`${id} shut down while still a member`);
         }
         const code = cause !== null && 'code' in cause ? cause.code : null;
-        if (code === 'ERR_RESTORE_INTERRUPTED' && hasLostRestore(facts, node)) return;
+        if (code === 'ERR_RESTORE_INTERRUPTED' && hasLostRestore(facts, node)) {
+          facts.exemptions.add('interrupted-restore');
+          return;
+        }
         const hasReason = disk.hasFailed || stableDisk.hasFailed || disk.isCorrupt;
         if (cause !== null && !hasReason) violated(`${id} stops: ${cause.message}`);
       },

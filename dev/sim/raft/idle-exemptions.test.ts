@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { RaftError } from '../../../internal/raft-error.ts';
+import { Configuration } from '../../../raft/configuration.ts';
+import { ErrLeadershipLost } from '../../../raft/errors.ts';
+import { exemptionForLoss, exemptionForRefusal } from './idle-exemptions.ts';
+
+const VOTERS = new Configuration(['a', 'b', 'c'].map((id) => ({ id, address: id })));
+
+it.each([
+  { kind: 'transfer leadership to', id: 'b', survivors: ['a', 'b'], expected: null },
+  { kind: 'transfer leadership to', id: 'c', survivors: ['a', 'b'], expected: 'target-lost' },
+  { kind: 'add', id: 'd', survivors: ['a', 'b', 'd'], expected: null },
+  { kind: 'add', id: 'd', survivors: ['a', 'd'], expected: 'quorum-lost' },
+  { kind: 'remove', id: 'c', survivors: ['a', 'b'], expected: null },
+  { kind: 'remove', id: 'b', survivors: ['a', 'b'], expected: 'quorum-lost' },
+] as const)('returns $expected for $kind $id if $survivors survive', (row) => {
+  expect(exemptionForLoss(row, VOTERS, row.survivors)).toBe(row.expected);
+});
+
+it('excuses only the cluster mismatch of a server from before a recovery', () => {
+  const old = { mayLackClusterID: false, oldClusterID: '0a' };
+  const mismatch = new RaftError('ERR_SERVER_NOT_READY', 'server "d" belongs to cluster 0a.');
+  const timeout = new RaftError('ERR_SERVER_NOT_READY', 'no response');
+  expect(exemptionForRefusal(mismatch, old)).toBe('old-cluster-id');
+  expect(exemptionForRefusal(timeout, old)).toBeNull();
+  expect(exemptionForRefusal(ErrLeadershipLost, old)).toBeNull();
+  expect(exemptionForRefusal(mismatch, { ...old, oldClusterID: '0b' })).toBeNull();
+  expect(exemptionForRefusal(mismatch, { ...old, oldClusterID: null })).toBeNull();
+});
