@@ -45,17 +45,18 @@ let bytesUntilMeasurement = 0;
 export let filler: readonly unknown[] = [];
 
 /**
- * Tunes V8's garbage collector for a process that replicates large commands or snapshots. Call it
- * once at startup, on the thread that runs Raft. Repeated calls are harmless.
+ * Tunes V8's garbage collector for a process with a large heap, such as millions of live objects.
+ * With a small heap, benchmarks show no clear gain. Call it once at startup, on the thread that
+ * runs Raft. Repeated calls are harmless.
  *
  * By default, V8 collects the entire heap whenever a few tens of megabytes of buffers accumulate.
- * That limits throughput for commands above 1 KiB, and with a large heap, the pauses can trigger
+ * With a large heap, that limits throughput for commands above 1 KiB, and the pauses can trigger
  * leader elections. This function raises the threshold in two ways:
  *
  * - It sets V8's `--external-memory-accounted-in-global-limit` flag, which scales the threshold
  *   with the memory in use.
- * - It keeps an untouched 64 MiB `ArrayBuffer`, which Go programmers know as a memory ballast, so
- *   that a small heap benefits too. The ballast adds 64 MiB to `external` and `arrayBuffers` in
+ * - It keeps an untouched 64 MiB `ArrayBuffer`, which Go programmers know as a memory ballast, to
+ *   add to the memory in use. The ballast adds 64 MiB to `external` and `arrayBuffers` in
  *   `process.memoryUsage()`, but nothing to `rss` or `heapUsed`. It is omitted if V8's heap limit
  *   is 256 MiB or less.
  *

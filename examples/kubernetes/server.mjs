@@ -1,10 +1,7 @@
 import { readFileSync, watchFile } from 'node:fs';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { tuneGC } from 'quorate';
 import { replicatedMap, startReplica } from 'quorate/replica';
-
-tuneGC();
 
 // The chart sets these variables. PEERS is a JSON object that maps pod names to addresses.
 const { ROLE, CLUSTER, POD_NAME, POD_IP, PEERS, DATA_DIR, BOOTSTRAP, TLS_SERVER_NAME } =

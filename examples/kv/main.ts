@@ -9,11 +9,8 @@
  * machines, set the same GOSSIP_KEY everywhere; generate it with `openssl rand -base64 32`.
  */
 import { parseArgs } from 'node:util';
-import { tuneGC } from 'quorate';
 import { replicatedMap, startReplica } from 'quorate/replica';
 import { storeApp } from './app.ts';
-
-tuneGC();
 
 const text = { type: 'string', default: '' } as const;
 const { values } = parseArgs({

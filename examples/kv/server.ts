@@ -4,11 +4,8 @@
  * Usage: `node dist/examples/kv/server.js node1|node2|node3 [BASE_PORT] [DATA_DIRECTORY]`
  */
 import { join } from 'node:path';
-import { tuneGC } from 'quorate';
 import { replicatedMap, startReplica } from 'quorate/replica';
 import { storeApp } from './app.ts';
-
-tuneGC();
 
 const [id = '', firstPort = '7001', directory = 'data'] = process.argv.slice(2);
 const port = Number(firstPort);
