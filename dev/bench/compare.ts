@@ -2,6 +2,7 @@ import { appendFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
+import { buildEmulator, probeEmulator } from './measure/emulator.ts';
 import { buildEtcd } from './measure/etcd.ts';
 import { describeMachine } from './measure/machine.ts';
 import { newRunner } from './measure/runners.ts';
@@ -14,10 +15,18 @@ import {
   type Plan,
   parsePlan,
   roundsOf,
+  screeningPlan,
 } from './plan/plan.ts';
 import type { Row } from './plan/rows.ts';
+import { formatNumber } from './report/markdown.ts';
 import { formatEnvironment, formatFailures, formatRow } from './report/report.ts';
-import { type Results, type RowResult, serialize } from './report/results.ts';
+import {
+  fastestBaseline,
+  medianOf,
+  type Results,
+  type RowResult,
+  serialize,
+} from './report/results.ts';
 
 const EVIDENCE_FILE = join(tmpdir(), `quorate-bench-${process.pid}.log`);
 
@@ -46,9 +55,38 @@ async function runInterleaved(trials: readonly Trial[], row: Row, plan: Plan): P
   await Promise.all(trials.map((trial) => trial.close()));
 }
 
+/** Measures every candidate briefly, and returns the fastest one for each store. */
+async function screenBaselines(row: Row, plan: Plan): Promise<Contender[]> {
+  const selected: Contender[] = [];
+  for (const name of new Set(row.baselines.map((candidate) => candidate.name))) {
+    const candidates = row.baselines.filter((candidate) => candidate.name === name);
+    const trials = candidates.map((candidate) => newTrial(row, candidate, plan));
+    await runInterleaved(trials, row, screeningPlan(plan));
+    const baselines = trials.map(({ series }) => series);
+    for (const series of baselines) {
+      console.error(`  ${labelOf(series.contender)}: ${formatNumber(medianOf(series))} ms`);
+    }
+    // If every candidate failed, keep one, so that the results record its failures.
+    const fastest = fastestBaseline({ kind: row.kind, baselines }) ?? baselines[0];
+    if (fastest !== undefined) selected.push(fastest.contender);
+  }
+  return selected;
+}
+
+/** Removes the delay rows if this machine cannot emulate a disk. */
+function supportedRows(rows: readonly Row[]): readonly Row[] {
+  if (!rows.some(({ kind }) => kind === 'delay')) return rows;
+  buildEmulator();
+  const failure = probeEmulator();
+  if (failure === null) return rows;
+  console.error(`skipping the delay rows, which need root, FUSE and loop devices: ${failure}`);
+  return rows.filter(({ kind }) => kind !== 'delay');
+}
+
 async function measureRow(row: Row, plan: Plan): Promise<RowResult> {
   const ours = row.ours.map((contender) => newTrial(row, contender, plan));
-  const baselines = row.baselines.map((contender) => newTrial(row, contender, plan));
+  const selected = row.kind === 'delay' ? await screenBaselines(row, plan) : row.baselines;
+  const baselines = selected.map((contender) => newTrial(row, contender, plan));
   const all = [...ours, ...baselines];
   const groups = row.hasLargeHeap ? all.map((trial) => [trial]) : [all];
   for (const group of groups) await runInterleaved(group, row, plan);
@@ -76,6 +114,7 @@ export async function run(args: string[]): Promise<void> {
     process.exitCode = 2;
     return;
   }
+  plan = { ...plan, rows: supportedRows(plan.rows) };
   const kinds = new Set(plan.rows.flatMap(({ baselines }) => baselines.map(({ kind }) => kind)));
   const etcd = kinds.has('etcd') ? buildEtcd() : null;
   if (kinds.has('go')) await checkSameResults();

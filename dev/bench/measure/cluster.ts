@@ -1,6 +1,6 @@
 import process from 'node:process';
 import { numberField } from '../../processes/cluster/peer-process.ts';
-import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
+import { type NodeSpec, ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { type NodeContender, TUNED_GOGC } from '../plan/contenders.ts';
 import type { Runner } from './round.ts';
@@ -25,12 +25,12 @@ const NODE_NAMES = ['a', 'b', 'c'];
 const FILL_LOAD = { mode: 'write', size: 256, concurrency: 1024, warmup: 0, seconds: 0.1 };
 export const WAIT_MS = 60_000;
 
-/** Starts three empty nodes. Log compaction is disabled unless `config` enables it. */
-export function startCluster(
+/** Configures three nodes. Log compaction is disabled unless `config` enables it. */
+export function nodeSpecs(
   contender: NodeContender,
   config: object = {},
   writers = FILL_LOAD.concurrency,
-): Promise<ProcessCluster> {
+): NodeSpec[] {
   const { kind, store, hasLargeBatches, tunesGC, ballast = 0, customers = 0 } = contender;
   const args = ['--store', store, '--snapshots', 'file'];
   if (contender.hasWorkerFSM) args.push('--fsm', 'worker-fsm');
@@ -49,8 +49,24 @@ export function startCluster(
   // By default, Go reports each request to a follower twice.
   const metrics = kind === 'go' ? { noLegacyTelemetry: true } : {};
   const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...metrics, ...batches, ...config };
-  const specs = NODE_NAMES.map((id) => ({ id, kind, args, env, config: all }));
-  return ProcessCluster.started(specs, contender.hasProxies);
+  const transport = { maxRPCsInFlight: contender.maxRPCsInFlight };
+  return NODE_NAMES.map((id) => ({ id, kind, args, env, config: all, transport }));
+}
+
+/** Starts three empty nodes, configured by {@link nodeSpecs}. */
+export function startCluster(
+  contender: NodeContender,
+  config?: object,
+  writers?: number,
+): Promise<ProcessCluster> {
+  return ProcessCluster.started(nodeSpecs(contender, config, writers), contender.hasProxies);
+}
+
+/** Returns a running node other than the leader. */
+export function pickFollower(cluster: ProcessCluster, leader: string): string {
+  const other = cluster.running().find((id) => id !== leader);
+  if (other === undefined) throw new Error(`no node runs beside the leader ${leader}`);
+  return other;
 }
 
 /** Implements a runner's `logs` and `close` for a cluster. */

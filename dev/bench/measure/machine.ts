@@ -20,15 +20,23 @@ export interface Machine {
   readonly fsyncMs: number;
 }
 
-async function measureFsync(): Promise<number> {
-  const directory = await mkdtemp(path.join(tmpdir(), 'quorate-fsync-'));
+/**
+ * Returns the median time to write and sync one block, in milliseconds. An overwrite is the cheapest
+ * durable write, because an append also commits the file's new size to the journal.
+ */
+export async function measureFsync(
+  parent: string,
+  mode: 'append' | 'overwrite',
+  syncs: number,
+): Promise<number> {
+  const directory = await mkdtemp(path.join(parent, 'quorate-fsync-'));
   const file = await open(path.join(directory, 'file'), 'w');
   try {
     const times: number[] = [];
     const block = new Uint8Array(BLOCK_BYTES);
-    for (let i = 0; i < SYNCS; i += 1) {
+    for (let i = 0; i < syncs; i += 1) {
       const startMs = performance.now();
-      await file.write(block, 0, BLOCK_BYTES, i * BLOCK_BYTES);
+      await file.write(block, 0, BLOCK_BYTES, mode === 'append' ? i * BLOCK_BYTES : 0);
       await file.datasync();
       times.push(performance.now() - startMs);
     }
@@ -49,6 +57,6 @@ export async function describeMachine(): Promise<Machine> {
     system: `${process.platform} ${release()}`,
     node: process.version,
     go: execFileSync('go', ['env', 'GOVERSION'], { encoding: 'utf8' }).trim(),
-    fsyncMs: await measureFsync(),
+    fsyncMs: await measureFsync(tmpdir(), 'append', SYNCS),
   };
 }

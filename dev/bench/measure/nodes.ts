@@ -6,7 +6,15 @@ import { waitFor } from '../../processes/cluster/wait.ts';
 import type { NodeContender } from '../plan/contenders.ts';
 import type { RoundDuration } from '../plan/plan.ts';
 import type { Clients, NodeTask } from '../plan/rows.ts';
-import { clusterHooks, fill, startCluster, steadyClusterHooks, WAIT_MS } from './cluster.ts';
+import {
+  clusterHooks,
+  fill,
+  pickFollower,
+  startCluster,
+  steadyClusterHooks,
+  WAIT_MS,
+} from './cluster.ts';
+import { delayRunner } from './delays.ts';
 import { failoverRunner, slowCommandRunner } from './downtime.ts';
 import { sampleLoad } from './load.ts';
 import { costOf } from './process-cost.ts';
@@ -35,12 +43,6 @@ async function startPreparedCluster(
     await cluster.close();
     throw new Error(`${String(error)}\n${logs}`, { cause: error });
   }
-}
-
-function pickFollower(cluster: ProcessCluster, leader: string): string {
-  const other = cluster.running().find((id) => id !== leader);
-  if (other === undefined) throw new Error(`no node runs beside the leader ${leader}`);
-  return other;
 }
 
 /** Starts a follower again on an empty disk. */
@@ -166,6 +168,8 @@ function freshClusterRunner(
 /** Prepares Raft nodes for a task. */
 export async function nodeTaskRunner(task: NodeTask, who: NodeContender): Promise<Runner> {
   switch (task.kind) {
+    case 'delay':
+      return delayRunner(task, who);
     case 'service':
       return serviceRunner(task, who);
     case 'cold':

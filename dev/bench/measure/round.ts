@@ -8,6 +8,8 @@ export interface Sample {
   readonly p99Ms?: number;
   /** Each process's CPU time per operation, leader first. */
   readonly cpuMicroseconds?: readonly number[];
+  /** Delay rows only, whose `value` is the median latency: one round trip plus one sync. */
+  readonly limitMs?: number;
   /** Large-state rows only: snapshot or checkpoint time, and heap plus buffers after startup. */
   readonly snapshotMs?: number;
   readonly heapMB?: number;

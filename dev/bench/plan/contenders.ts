@@ -14,6 +14,8 @@ export interface NodeContender extends BaseContender {
   readonly tunesGC?: boolean;
   /** The largest `maxAppendEntries`. Go also gets `BatchApplyCh` and a `LogCache` to match. */
   readonly hasLargeBatches?: boolean;
+  /** The depth of the replication pipeline. 1 disables pipelining, and Go's default is 2. */
+  readonly maxRPCsInFlight?: number;
   /** Number of unrelated live objects in each process. */
   readonly ballast?: number;
   /** Number of records in the customer FSM, which replaces the counting FSM. */
@@ -70,7 +72,12 @@ export const TUNED_GOGC = 400;
 export function settingsOf(contender: Contender): string {
   if (!('store' in contender)) return 'defaults';
   const gc = contender.kind === 'ts' ? '`tuneGC()`' : `\`GOGC=${TUNED_GOGC}\``;
-  const settings = [contender.hasLargeBatches && 'large batches', contender.tunesGC && gc];
+  const { hasLargeBatches, tunesGC, maxRPCsInFlight } = contender;
+  const settings = [
+    hasLargeBatches && 'large batches',
+    tunesGC && gc,
+    maxRPCsInFlight && `\`MaxRPCsInFlight=${maxRPCsInFlight}\``,
+  ];
   return settings.filter(Boolean).join(', ') || 'defaults';
 }
 

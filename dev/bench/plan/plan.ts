@@ -63,12 +63,18 @@ export function parsePlan(args: string[]): Plan {
 /** Measured rounds per contender: more for failovers, which vary widely, and fewer for long rows. */
 export function roundsOf({ kind }: Row, { rounds }: Plan): number {
   if (kind === 'service') return Math.min(rounds, 2);
-  if (kind === 'large' || kind === 'install' || kind === 'slowCommand') return Math.min(rounds, 3);
+  if (['delay', 'large', 'install', 'slowCommand'].includes(kind)) return Math.min(rounds, 3);
   return kind === 'failover' ? Math.ceil(1.4 * rounds) : rounds;
+}
+
+/** The single short round that selects Go's settings for a delay row. */
+export function screeningPlan(plan: Plan): Plan {
+  return { ...plan, rounds: 1, length: { ...plan.length, seconds: plan.length.seconds / 2 } };
 }
 
 /** How long a new cluster runs under load before its first round. */
 export function initialWarmUpSeconds(row: Row, { kind }: Contender, { divisor }: Plan): number {
+  if (row.kind === 'delay') return kind === 'go' ? 0 : 6 / divisor;
   if (row.kind !== 'load') return 0;
   // Go has no JIT compiler. V8 optimizes by call count, which one client raises slowly.
   if (kind === 'go') return 1 / divisor;
@@ -81,6 +87,8 @@ function costSeconds(row: Row, { length, divisor }: Plan): [setup: number, round
   switch (row.kind) {
     case 'load':
       return [start, length.warmUpSeconds + length.seconds + 0.2];
+    case 'delay':
+      return [0.5, length.warmUpSeconds + length.seconds + 0.3];
     case 'service':
       return [start, 1.1 * row.seconds];
     case 'failover':
@@ -99,7 +107,14 @@ export function estimateSeconds(rows: readonly Row[], plan: Plan): number {
   let total = 0;
   for (const row of rows) {
     const [setup, round] = costSeconds(row, plan);
-    for (const contender of [...row.ours, ...row.baselines]) {
+    let baselines: readonly Contender[] = row.baselines;
+    if (row.kind === 'delay') {
+      const [, screening] = costSeconds(row, screeningPlan(plan));
+      total += baselines.length * (setup + screening);
+      // One candidate remains for each of our stores.
+      baselines = baselines.slice(0, row.ours.length);
+    }
+    for (const contender of [...row.ours, ...baselines]) {
       total += setup + initialWarmUpSeconds(row, contender, plan) + roundsOf(row, plan) * round;
     }
   }

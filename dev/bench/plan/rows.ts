@@ -21,7 +21,7 @@ interface Compared<T extends Contender> extends Sides<T> {
 
 /** Closed-loop clients: each starts an operation when its previous one completes. */
 export interface Clients {
-  /** Reads are linearizable. `lock` acquires a contended lock and releases it immediately. */
+  /** `lock` acquires a contended lock and releases it immediately. */
   readonly act: 'write' | 'read' | 'lock';
   readonly clients: number;
   readonly bytes: number;
@@ -39,8 +39,22 @@ export interface ServiceLoad {
   readonly seconds: number;
 }
 
+/** How long an emulated disk takes to flush its cache. */
+export const FLUSH_MS = 2;
+
+/** Writes over an emulated network to emulated disks. */
+export interface DelayedLoad {
+  readonly roundTripMs: number;
+  readonly leaderFlushMs: number;
+  /** Closed-loop writers, or writes that arrive at random times. */
+  readonly arrivals: { readonly writers: number } | { readonly writesPerSecond: number };
+  readonly bytes: number;
+}
+
 /** Benchmarks that apply only to Raft nodes. */
 export type NodeTask =
+  /** The baselines are candidates: only the fastest one for each store is measured in full. */
+  | ({ readonly kind: 'delay' } & DelayedLoad)
   | ({ readonly kind: 'service' } & ServiceLoad)
   /** Load on freshly started processes. */
   | ({ readonly kind: 'cold' } & Clients)
@@ -67,7 +81,12 @@ const { node, go, lmdb, bolt, replica, durable, inMemory, inlineFSM, workerFSM }
 const WITH_ETCD = versus<Contender>(replica, contenders.etcd);
 const KIB = 1024;
 const USUAL_BYTES = 256;
-const WHO = { write: 'writer', read: 'linearizable reader', lock: 'lock waiter' };
+const WHO = { write: 'writer', read: 'reader', lock: 'lock waiter' };
+const GO_RPCS_IN_FLIGHT = [1, 2, 8, 128];
+
+function countOf(count: number, noun: string): string {
+  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
+}
 
 function load(
   id: string,
@@ -76,7 +95,7 @@ function load(
   clients: number,
   bytes = USUAL_BYTES,
 ): Row {
-  const who = `${clients.toLocaleString('en')} ${WHO[act]}${clients === 1 ? '' : 's'}`;
+  const who = countOf(clients, WHO[act]);
   const size = bytes < KIB ? `${bytes} B` : `${bytes / KIB} KiB`;
   const name = act === 'write' ? `${who}, ${size}` : who;
   return { kind: 'load', id, name, ...sides, act, clients, bytes };
@@ -117,6 +136,46 @@ function writeRows(): Row[] {
     load('write/1024', stores, 'write', 1024),
     load('write/4k', stores, 'write', 256, 4 * KIB),
     load('write/64k', stores, 'write', 16, 64 * KIB),
+  ];
+}
+
+function delayRow(
+  id: string,
+  roundTripMs: number,
+  arrivals: DelayedLoad['arrivals'],
+  leaderFlushMs = FLUSH_MS,
+): Row {
+  const isClosedLoop = 'writers' in arrivals;
+  const hasOneWriter = isClosedLoop && arrivals.writers === 1;
+  const who = isClosedLoop
+    ? countOf(arrivals.writers, 'writer')
+    : `${countOf(arrivals.writesPerSecond, 'write')}/s`;
+  const disk = leaderFlushMs === FLUSH_MS ? '' : `, ${leaderFlushMs} ms leader flush`;
+  const pipelines = [bolt, go].flatMap((baseline) =>
+    GO_RPCS_IN_FLIGHT.map((maxRPCsInFlight) => ({ ...baseline, maxRPCsInFlight })),
+  );
+  return {
+    kind: 'delay',
+    id,
+    name: `${roundTripMs} ms round trip, ${who}${disk}`,
+    // quorate follows its own tuning advice: large batches only for hundreds of writes in flight.
+    ours: isClosedLoop && !hasOneWriter ? [lmdb, node].map(batching) : [lmdb, node],
+    baselines: hasOneWriter ? pipelines : [...pipelines, ...pipelines.map(batching)],
+    roundTripMs,
+    leaderFlushMs,
+    arrivals,
+    bytes: USUAL_BYTES,
+  };
+}
+
+function delayRows(): Row[] {
+  return [
+    delayRow('delay/lan-1', 2, { writers: 1 }),
+    delayRow('delay/lan-random', 2, { writesPerSecond: 1000 }),
+    delayRow('delay/lan-1024', 2, { writers: 1024 }),
+    delayRow('delay/wan-1', 60, { writers: 1 }),
+    delayRow('delay/wan-random', 60, { writesPerSecond: 1000 }),
+    delayRow('delay/slow-leader', 2, { writesPerSecond: 100 }, 100),
   ];
 }
 
@@ -173,6 +232,7 @@ function largeHeapRows(divisor: number): Row[] {
 export function defaultRows(divisor: number): Row[] {
   const maps = versus<ReplicaContender>(durable, inMemory);
   return [
+    ...delayRows(),
     ...writeRows(),
     ...[1, 64].map((readers) =>
       load(`read/${readers}`, versus<Contender>(node, go), 'read', readers),

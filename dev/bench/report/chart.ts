@@ -2,10 +2,13 @@ import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
 import type { Series } from '../measure/trial.ts';
 import { contenders } from '../plan/contenders.ts';
+import { FLUSH_MS } from '../plan/rows.ts';
+import { median } from '../statistics.ts';
 import { formatNumber } from './markdown.ts';
 import {
   comparedSeries,
   fasterConfigurations,
+  hasDelayRows,
   isThroughput,
   medianOf,
   type Results,
@@ -20,14 +23,14 @@ interface PlotElement {
 
 // All lengths are pixels.
 const PANEL_WIDTH = 470;
-const LABEL_WIDTH = 100;
-const MAX_BAR_WIDTH = 190;
+const LABEL_WIDTH = 140;
+const MAX_BAR_WIDTH = 165;
 const BAR_HEIGHT = 15;
 const BAR_STEP = BAR_HEIGHT + 2;
 const ROW_GAP = 12;
 const MARGIN = 20;
 const TITLE_HEIGHT = 36;
-const FOOTER_HEIGHT = 66;
+const FOOTER_HEIGHT = 104;
 /** The systems in the order of their bars, which puts each store next to its Go counterpart. */
 const COLORS = new Map<string, string>([
   [contenders.lmdb.name, '#79b8ff'],
@@ -40,13 +43,13 @@ const STYLE = `<style>
   svg { background: #ffffff; color: #1f2328; }
   @media (prefers-color-scheme: dark) { svg { background: #0d1117; color: #e6edf3; } }
 </style>`;
-const COLUMNS = [
-  [{ title: 'Writes per second (higher is better)', ids: /^write\// }],
-  [
-    { title: 'Linearizable reads per second (higher is better)', ids: /^read\// },
-    { title: 'Failover time (lower is better)', ids: /^recovery\/kill$/ },
-    { title: 'Latency during snapshots (lower is better)', ids: /^service\// },
-  ],
+/** Each panel that has results goes in the shorter of the two columns. */
+const PANELS = [
+  { title: 'Median write latency with delays (lower is better)', ids: /^delay\// },
+  { title: 'Writes per second on loopback (higher is better)', ids: /^write\// },
+  { title: 'Reads per second on loopback (higher is better)', ids: /^read\// },
+  { title: 'Failover time (lower is better)', ids: /^recovery\/kill$/ },
+  { title: 'Latency during snapshots (lower is better)', ids: /^service\// },
 ];
 
 function text(content: string, x: number, y: number, options: Plot.TextOptions = {}): Plot.Markish {
@@ -58,6 +61,13 @@ function barsOf(row: RowResult): Series[] {
   return [...COLORS.keys()].flatMap((name) =>
     all.filter(({ contender }) => contender.name === name),
   );
+}
+
+function captionOf(row: RowResult): string {
+  const name = row.name.replaceAll('`', '').replaceAll(', ', ',\n');
+  if (row.kind !== 'delay') return name;
+  const limitMs = median(barsOf(row).map((series) => medianOf(series, 'limitMs')));
+  return `${name}\n(limit: ${formatNumber(limitMs, 2)} ms)`;
 }
 
 /** A row's name and bars. The longest bar has the same length in every row. */
@@ -83,9 +93,9 @@ function drawRow(row: RowResult, left: number, top: number): Plot.Markish[] {
   });
   const middle = top + (bars.length * BAR_STEP) / 2;
   return [
-    text(row.name.replaceAll('`', '').replace(', ', ',\n'), left, middle, {
+    text(captionOf(row), left, middle, {
       fontSize: 13,
-      lineWidth: 7,
+      lineWidth: 9.5,
     }),
     ...marks,
   ];
@@ -94,24 +104,30 @@ function drawRow(row: RowResult, left: number, top: number): Plot.Markish[] {
 /** Draws each store against the faster configuration of its Go counterpart, as SVG. */
 export function renderChart({ rows, machine }: Results): string {
   const marks: Plot.Markish[] = [];
-  let height = 0;
-  for (const [column, panels] of COLUMNS.entries()) {
-    const left = MARGIN + column * PANEL_WIDTH;
-    let top = 0;
-    for (const { title, ids } of panels) {
-      marks.push(text(title, left, top + MARGIN + 8, { fontSize: 17, fontWeight: 700 }));
-      top += MARGIN + TITLE_HEIGHT;
-      for (const row of rows.filter(({ id }) => ids.test(id))) {
-        marks.push(...drawRow(row, left, top));
-        top += barsOf(row).length * BAR_STEP + ROW_GAP;
-      }
+  const first = { left: MARGIN, top: 0 };
+  const second = { left: MARGIN + PANEL_WIDTH, top: 0 };
+  for (const { title, ids } of PANELS) {
+    const shown = rows.filter(({ id }) => ids.test(id));
+    if (shown.length === 0) continue;
+    const column = first.top <= second.top ? first : second;
+    marks.push(
+      text(title, column.left, column.top + MARGIN + 8, { fontSize: 15, fontWeight: 700 }),
+    );
+    column.top += MARGIN + TITLE_HEIGHT;
+    for (const row of shown) {
+      marks.push(...drawRow(row, column.left, column.top));
+      column.top += barsOf(row).length * BAR_STEP + ROW_GAP;
     }
-    height = Math.max(height, top + FOOTER_HEIGHT);
   }
-  const width = PANEL_WIDTH * COLUMNS.length + MARGIN;
+  const height = Math.max(first.top, second.top) + FOOTER_HEIGHT;
+  const width = second.left + PANEL_WIDTH;
   const footer = [
     `Each row has its own scale. Three servers on ${machine.cores} cores, every write synced, Node ${machine.node}.`,
-    'Go is hashicorp/raft, with default or tuned settings, whichever is faster. Where Go is tuned, so is quorate.',
+    hasDelayRows(rows)
+      ? `The first panel emulates a network and a ${FLUSH_MS} ms disk flush; its limit is one round trip plus one sync. The other panels use loopback.`
+      : 'All figures are from loopback, with no added network or disk delay.',
+    'Go is hashicorp/raft, with the fastest of the settings tried. On loopback, where Go is tuned, so is quorate.',
+    'Reads are not like for like: Go also counts replies to requests sent before the read, which is a weaker guarantee.',
     'quorate detects a crashed leader from its closed connections. In a network partition, both wait for the timeout.',
   ];
   const font = { fontSize: 12, lineHeight: 1.4 };

@@ -1,14 +1,13 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { RESULTS_FILE } from '../plan/plan.ts';
-import { defaultRows } from '../plan/rows.ts';
 import { renderChart } from './chart.ts';
 import { formatTables } from './report.ts';
-import type { Results } from './results.ts';
+import { missingRowIDs, type Results } from './results.ts';
 import { formatReadmeSummary, formatSummary, formatTuningEffects } from './summary.ts';
 import { formatTargets } from './targets.ts';
 
 const CHART = 'images/performance.svg';
-const CAPTION = 'Throughput, failover time and service latency of quorate and hashicorp/raft';
+const CAPTION = 'Latency, throughput and failover time of quorate and hashicorp/raft';
 const PAGE = 'docs/reference/benchmarks.md';
 
 type Section = 'chart' | 'tables' | 'tuning' | 'targets';
@@ -30,9 +29,9 @@ async function rewrite(file: string, part: Section, text: string): Promise<void>
 /** Writes the last full run, or the run in `file`, to the README and performance docs. */
 export async function run([file = RESULTS_FILE]: string[]): Promise<void> {
   const results: Results = JSON.parse(await readFile(file, 'utf8'));
-  const missing = defaultRows(1).filter(({ id }) => !results.rows.some((row) => row.id === id));
+  const missing = missingRowIDs(results.rows);
   if (missing.length > 0) {
-    const ids = missing.map(({ id }) => id).join(', ');
+    const ids = missing.join(', ');
     throw new Error(`${file} has no results for ${ids}; publish only complete runs`);
   }
   const { rows } = results;

@@ -1,10 +1,12 @@
 import type { Series } from '../measure/trial.ts';
 import { labelOf, settingsOf } from '../plan/contenders.ts';
+import { FLUSH_MS } from '../plan/rows.ts';
 import { formatNumber, formatRange, formatRatio, formatTable, wrap } from './markdown.ts';
 import {
   comparedSeries,
   type Field,
   fastestBaseline,
+  hasDelayRows,
   isThroughput,
   medianOf,
   type Results,
@@ -15,19 +17,27 @@ import {
 
 type Column = readonly [title: string, field: Field];
 
+const NO_DELAY_ROWS =
+  'This run does not include the workloads with emulated network and disk delays, which require root and FUSE.';
+
 /** The page's sections. Each table lists the rows whose IDs match. */
 const SECTIONS = [
+  {
+    title: 'Write latency with network and disk delays',
+    ids: /^delay\//,
+    caption: `**The delays are emulated** on one machine: a proxy delays the traffic, and each of three servers has its own disk with a ${FLUSH_MS} ms cache flush. A workload given in writes/s has random arrival times. The limit is the lowest latency that is physically possible: one round trip plus one measured sync on a follower. For each workload and store, Go uses the fastest of several \`MaxRPCsInFlight\` and batch settings. A quorate leader writes to its disk while it replicates, whereas a Go leader writes first.`,
+  },
   {
     title: 'Write throughput and latency',
     ids: /^write\//,
     caption:
-      "Three Raft nodes, with the writers in the leader's process. Each store is shown tuned and with its defaults.",
+      "Three Raft nodes on loopback, with the writers in the leader's process. Each store is shown tuned and with its defaults.",
   },
   {
     title: 'Read throughput',
     ids: /^read\//,
     caption:
-      'quorate calls `readIndex()`. Go calls `VerifyLeader`, and waits until it has applied the commit index.',
+      '**This comparison is not like for like.** quorate calls `readIndex()`, which counts only replies to requests sent after the call. Each read is therefore linearizable, and takes at least one round trip. Go calls `VerifyLeader`, and waits until it has applied the commit index. `VerifyLeader` also counts replies to requests sent before the call, so it can return in less than a round trip. It shows that the server was the leader recently, but not that it was still the leader when the read began.',
   },
   {
     title: 'Slow commands',
@@ -82,6 +92,13 @@ function columnsOf(row: RowResult): Column[] {
     return [
       ['Operations/s', 'value'],
       ['CPU per operation, µs', 'cpuMicroseconds'],
+      ['p99, ms', 'p99Ms'],
+    ];
+  }
+  if (row.kind === 'delay') {
+    return [
+      ['Median, ms', 'value'],
+      ['Limit, ms', 'limitMs'],
       ['p99, ms', 'p99Ms'],
     ];
   }
@@ -190,13 +207,13 @@ export function formatEnvironment({ date, command, machine, etcd }: Results): st
 /** Formats the captioned tables of the benchmark page. */
 export function formatTables(results: Results): string {
   return [
-    ...SECTIONS.flatMap(({ title, ids, caption }) => [
-      `### ${title}`,
-      wrap(caption),
-      ...formatSectionTables(results.rows.filter(({ id }) => ids.test(id))),
-    ]),
+    ...SECTIONS.flatMap(({ title, ids, caption }) => {
+      const tables = formatSectionTables(results.rows.filter(({ id }) => ids.test(id)));
+      return tables.length === 0 ? [] : [`### ${title}`, wrap(caption), ...tables];
+    }),
     '### Test environment',
     formatEnvironment(results),
+    ...(hasDelayRows(results.rows) ? [] : [wrap(NO_DELAY_ROWS)]),
     formatFailures(results.rows),
   ].join('\n\n');
 }

@@ -1,7 +1,7 @@
 import type { Machine } from '../measure/machine.ts';
 import type { Sample } from '../measure/round.ts';
 import type { Series } from '../measure/trial.ts';
-import type { Row } from '../plan/rows.ts';
+import { defaultRows, type Row } from '../plan/rows.ts';
 import { type Interval, median, ratioOfMedians } from '../statistics.ts';
 
 /** The measurements of a row. */
@@ -44,8 +44,21 @@ export function medianOf(series: Series, field: Field = 'value'): number {
 }
 
 /** Whether a row's `value` is a rate. For every other quantity, lower is better. */
-export function isThroughput({ kind }: RowResult): boolean {
+export function isThroughput({ kind }: Pick<RowResult, 'kind'>): boolean {
   return kind === 'load' || kind === 'cold';
+}
+
+/** Whether a run includes the rows with emulated delays, which not every machine can measure. */
+export function hasDelayRows(rows: readonly RowResult[]): boolean {
+  return rows.some(({ kind }) => kind === 'delay');
+}
+
+/** The rows that a run still needs to be published. It must have all the delay rows or none. */
+export function missingRowIDs(rows: readonly RowResult[]): string[] {
+  return defaultRows(1)
+    .filter(({ kind }) => kind !== 'delay' || hasDelayRows(rows))
+    .map(({ id }) => id)
+    .filter((id) => !rows.some((row) => row.id === id));
 }
 
 /** Compares two contenders. Above 1, `ours` is better. */
@@ -61,7 +74,10 @@ export function ratioOf(
 }
 
 /** The baseline with the best median, optionally among those with the given name. */
-export function fastestBaseline(row: RowResult, name?: string): Series | undefined {
+export function fastestBaseline(
+  row: Pick<RowResult, 'kind' | 'baselines'>,
+  name?: string,
+): Series | undefined {
   const sign = isThroughput(row) ? -1 : 1;
   return row.baselines
     .filter(({ samples }) => samples.length > 0)

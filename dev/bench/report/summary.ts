@@ -2,11 +2,31 @@
 import type { Series } from '../measure/trial.ts';
 import { contenders, settingsOf } from '../plan/contenders.ts';
 import { formatList, formatNumber, formatRatio, formatTable, wrap } from './markdown.ts';
-import { comparedSeries, fastestBaseline, medianOf, type RowResult, ratioOf } from './results.ts';
+import {
+  comparedSeries,
+  fastestBaseline,
+  hasDelayRows,
+  medianOf,
+  type RowResult,
+  ratioOf,
+} from './results.ts';
 
 /** Medians within this factor of each other count as a tie. */
 const TIE = 1.05;
 const { lmdb, node, bolt, go } = contenders;
+/** Plain names for the README, by row ID or group. Any other row appears under its own name. */
+const PLAIN_NAMES = new Map([
+  ['delay', 'some workloads with delays'],
+  ['write/1', 'a single writer'],
+  ['write/64', '64 writers'],
+  ['write/1024', '1,024 writers'],
+  ['write/4k', '4 KiB commands'],
+  ['write/64k', '64 KiB commands'],
+  ['read/1', 'a single reader'],
+  ['slow/command', 'slow commands'],
+  ['heap/4k', 'a large heap'],
+  ['heap/install', 'snapshot transfers'],
+]);
 
 interface Comparison {
   readonly row: RowResult;
@@ -36,6 +56,11 @@ function compare(
     });
 }
 
+/** Compares LMDB with BoltDB, and the WAL with raft-wal. */
+function compareSimilarStores(rows: readonly RowResult[], ids: RegExp): Comparison[] {
+  return [...compare(rows, ids, lmdb.store, bolt.name), ...compare(rows, ids, node.store, go.name)];
+}
+
 const times = (ratio: number): string => `${formatNumber(ratio, 2)}×`;
 
 function span(comparisons: readonly Comparison[]): string {
@@ -61,11 +86,26 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
   return `The service's peak memory usage is ${own} (Go: ${faster}${other}).`;
 }
 
+/** Leaves out the slow leader, which is a fault and would dominate the range. */
+function formatDelays(rows: readonly RowResult[]): string {
+  if (!hasDelayRows(rows)) {
+    return 'These figures come from three servers on one machine, with no added network or disk delay.';
+  }
+  const shares = compareSimilarStores(rows, /^delay\/(lan|wan)-/).map(({ ratio }) => 100 / ratio);
+  const [low, high] = [Math.min(...shares), Math.max(...shares)].map(Math.round);
+  return `With emulated network and disk delays, quorate's median write latency is ${low}% to ${high}% of hashicorp/raft's with the same kind of store.`;
+}
+
 function headlines(rows: readonly RowResult[]): string[] {
   const withBolt = span(compare(rows, /^write\//, lmdb.store, bolt.name));
   const withWAL = span(compare(rows, /^write\//, node.store, go.name));
   return [
-    `With both sides tuned, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, depending on the workload.`,
+    formatDelays(rows),
+    ...compare(rows, /^delay\/slow-leader$/, node.store, go.name).map(
+      (each) =>
+        `When only the leader's disk is slow, the median write to a write-ahead log takes ${versus(each, 'ms')}.`,
+    ),
+    `On loopback, with both sides tuned, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, depending on the workload.`,
     `With a write-ahead log (WAL) on both sides, it has ${withWAL} the throughput of raft-wal.`,
     ...compare(rows, /^recovery\/kill$/).map(
       (each) => `Failover after a process crash takes ${versus(each, 'ms')}.`,
@@ -76,7 +116,6 @@ function headlines(rows: readonly RowResult[]): string[] {
   ];
 }
 
-/** Names the workloads in which Go's fastest configuration wins, with its factor. */
 /** Names a workload, and the FSM's placement if the row compares both. */
 function workloadOf({ row, ours }: Comparison): string {
   if (row.kind !== 'slowCommand') return row.name;
@@ -84,29 +123,32 @@ function workloadOf({ row, ours }: Comparison): string {
   return `${row.name} ${isInline ? 'without' : 'with'} \`newWorkerFSM\``;
 }
 
+/** Names the workloads in which Go's fastest configuration wins, with its factor. */
 function losses(comparisons: readonly Comparison[]): string[] {
   return comparisons
     .filter(({ ratio }) => ratio < 1 / TIE)
     .map((each) => `${workloadOf(each)} (${times(1 / each.ratio)})`);
 }
 
-/** Names the workloads in which Go wins with the same kind of store. */
-function formatLikeForLikeLosses(rows: readonly RowResult[]): string {
-  const lost = [
-    ...compare(rows, /./, lmdb.store, bolt.name),
-    ...compare(rows, /./, node.store, go.name),
-  ].filter(({ ratio }) => ratio < 1 / TIE);
-  const names = [...new Set(lost.map(workloadOf))];
-  if (names.length === 0) return 'With the same kind of store, Go is at most 5% faster.';
-  const factor = times(1 / Math.min(...lost.map(({ ratio }) => ratio)));
-  return `With the same kind of store, Go is up to ${factor} faster in these workloads: ${formatList(names)}.`;
+function plainNameOf({ row }: Comparison): string {
+  const [group = ''] = row.id.split('/');
+  return PLAIN_NAMES.get(row.id) ?? PLAIN_NAMES.get(group) ?? row.name;
 }
 
-/** The paragraph under the README's chart: the results, where Go is faster, and one caveat. */
+/** Names the workloads in which Go wins with the same kind of store. */
+function formatSimilarStoreLosses(rows: readonly RowResult[]): string {
+  const lost = compareSimilarStores(rows, /./).filter(({ ratio }) => ratio < 1 / TIE);
+  if (lost.length === 0) return 'Go is at most 5% faster in any workload.';
+  const names = [...new Set(lost.map(plainNameOf))];
+  const factor = formatNumber(1 / Math.min(...lost.map(({ ratio }) => ratio)), 2);
+  return `Go is up to ${factor} times as fast for ${formatList(names)}.`;
+}
+
+/** The three sentences under the README's chart: delays, loopback, and where Go is faster. */
 export function formatReadmeSummary(rows: readonly RowResult[]): string {
-  const caveat =
-    'All three servers share one machine, so a real network or a slower disk will change the ratios.';
-  return wrap([...headlines(rows), formatLikeForLikeLosses(rows), caveat].join(' '));
+  const throughput = span(compareSimilarStores(rows, /^write\//));
+  const loopback = `On loopback, with similar stores and both sides tuned, quorate has ${throughput} the write throughput of hashicorp/raft.`;
+  return wrap([formatDelays(rows), loopback, formatSimilarStoreLosses(rows)].join(' '));
 }
 
 /** The summary at the top of the benchmark page. */
@@ -122,7 +164,7 @@ export function formatSummary(rows: readonly RowResult[]): string {
   });
   const memory = compare(rows, /^service\//).map(formatMemory);
   const crossed = span(compare(rows, /^write\//, lmdb.store, go.name));
-  const acrossStores = `quorate with LMDB has ${crossed} the write throughput of hashicorp/raft with raft-wal, which is Go's fastest store.`;
+  const acrossStores = `On loopback, quorate with LMDB has ${crossed} the write throughput of hashicorp/raft with raft-wal, which is Go's fastest store.`;
   return [...headlines(rows), ...memory, acrossStores, ...verdicts]
     .map((line) => wrap(`- ${line}`))
     .join('\n');

@@ -93,23 +93,45 @@ export async function measureLoad(
   };
 }
 
-/** Updates customers at a fixed rate. Latency is measured from the scheduled send time. */
-export async function openLoop({ raft, options }: PeerNode, request: Request): Promise<object> {
+/** Updates customers at a fixed rate. */
+export function openLoop({ raft, options }: PeerNode, request: Request): Promise<object> {
   const codec = newTypedCustomers();
+  const nextCommand = () =>
+    codec.encode([customerEntry(Math.floor(Math.random() * options.customers))]);
+  return writeOnSchedule(raft, request, nextCommand, () => 1);
+}
+
+/** Writes raw commands that arrive independently of each other, as a Poisson process. */
+export function randomWrites({ raft }: PeerNode, request: Request): Promise<object> {
+  const data = new Uint8Array(Math.max(request.number('size'), 1));
+  const exponentialGap = () => -Math.log(1 - Math.random());
+  return writeOnSchedule(raft, request, () => data, exponentialGap);
+}
+
+/**
+ * Measures latency from each write's scheduled send time.
+ *
+ * @param nextGap returns the time until the next write, as a multiple of the mean
+ */
+async function writeOnSchedule(
+  raft: PeerNode['raft'],
+  request: Request,
+  nextCommand: () => Uint8Array,
+  nextGap: () => number,
+): Promise<object> {
   const rate = request.number('rate');
   const total = Math.floor(rate * request.number('seconds'));
   const timesMs: number[] = [];
   const write = async (dueMs: number): Promise<void> => {
-    const entry = customerEntry(Math.floor(Math.random() * options.customers));
-    const error = await raft.apply(codec.encode([entry])).error();
+    const error = await raft.apply(nextCommand()).error();
     if (error === null) timesMs.push(performance.now() - dueMs);
   };
   const writes: Promise<void>[] = [];
-  const startMs = performance.now();
+  let dueMs = performance.now();
   for (let sent = 0; sent < total; sent += 1) {
-    const dueMs = startMs + (sent * 1000) / rate;
     while (performance.now() < dueMs) await sleep(1);
     writes.push(write(dueMs));
+    dueMs += (nextGap() * 1000) / rate;
   }
   await Promise.all(writes);
   const sorted = Float64Array.from(timesMs).sort();

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { Configuration, serverSuffrageToString } from '../../../raft/configuration.ts';
 import type { ApplyFuture, IndexFuture } from '../../../raft/future.ts';
 import { raftStateToString } from '../../../raft/state.ts';
-import { bench, openLoop } from './bench.ts';
+import { bench, openLoop, randomWrites } from './bench.ts';
 import { calledFunctions, traceCalls, tracedCalls } from './functions.ts';
 import { outcomeOf } from './lines.ts';
 import { memory } from './memory.ts';
@@ -161,6 +161,7 @@ export const ops: ReadonlyMap<string, Op> = new Map<string, Op>([
   ['dump', ({ state }) => ({ data: state.dump() })],
   ['bench', bench],
   ['openLoop', openLoop],
+  ['randomWrites', randomWrites],
   ['disk', setDisk],
   ['copyData', copyData],
   ['memory', memory],

@@ -71,19 +71,35 @@ func closedLoop(clients int, limit time.Duration, act func() error) ([]float64, 
 	return slices.Concat(times...), errors.Join(failures...)
 }
 
-// openLoop updates customers at a fixed rate. Latency is measured from the scheduled send time.
+// openLoop updates customers at a fixed rate.
 func (n *node) openLoop(r *request) (object, error) {
+	nextCommand := func() ([]byte, error) {
+		return json.Marshal(newCustomerEntry(rand.IntN(n.options.customers)))
+	}
+	return n.writeOnSchedule(r, nextCommand, func() float64 { return 1 })
+}
+
+// randomWrites writes raw commands that arrive independently of each other, as a Poisson process.
+func (n *node) randomWrites(r *request) (object, error) {
+	data := make([]byte, max(r.Size, 1))
+	return n.writeOnSchedule(r, func() ([]byte, error) { return data, nil }, rand.ExpFloat64)
+}
+
+// writeOnSchedule measures latency from each write's scheduled send time. nextGap returns the time
+// until the next write, as a multiple of the mean.
+func (n *node) writeOnSchedule(r *request, nextCommand func() ([]byte, error), nextGap func() float64) (object, error) {
 	var group sync.WaitGroup
 	times := make([]float64, int(r.Rate*r.Seconds))
-	start := time.Now()
+	next := time.Now()
 	for i := range times {
-		due := start.Add(milliseconds(float64(i) * 1000 / r.Rate))
+		due := next
+		next = due.Add(milliseconds(nextGap() * 1000 / r.Rate))
 		time.Sleep(time.Until(due))
 		group.Add(1)
 		go func() {
 			defer group.Done()
 			times[i] = math.NaN()
-			command, err := json.Marshal(newCustomerEntry(rand.IntN(n.options.customers)))
+			command, err := nextCommand()
 			if err == nil && n.raft.Apply(command, 0).Error() == nil {
 				times[i] = float64(time.Since(due)) / float64(time.Millisecond)
 			}

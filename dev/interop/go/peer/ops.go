@@ -62,6 +62,7 @@ var ops = map[string]func(*node, *request) (object, error){
 	"dump":          (*node).dump,
 	"bench":         (*node).bench,
 	"openLoop":      (*node).openLoop,
+	"randomWrites":  (*node).randomWrites,
 }
 
 func suffrageOf(text string) (raft.ServerSuffrage, error) {

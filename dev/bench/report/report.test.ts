@@ -1,0 +1,78 @@
+import { describe, expect, it } from 'vitest';
+import type { Series } from '../measure/trial.ts';
+import type { Contender } from '../plan/contenders.ts';
+import { defaultRows } from '../plan/rows.ts';
+import { renderChart } from './chart.ts';
+import { formatTables } from './report.ts';
+import { missingRowIDs, type Results, type RowResult } from './results.ts';
+import { formatReadmeSummary, formatSummary } from './summary.ts';
+
+/** Every other value, on either side, is 100. */
+const OUR_VALUES = new Map([
+  ['delay/lan-1', 50],
+  ['delay/wan-1', 110],
+  ['delay/slow-leader', 5],
+  ['write/1024', 200],
+  ['write/64k', 80],
+]);
+
+function seriesOf(contender: Contender, value = 100): Series {
+  return { contender, samples: [{ value, p99Ms: 300, limitMs: 4.4 }], failures: [] };
+}
+
+const allRows = defaultRows(1).map(({ id, name, kind, ours, baselines }) => ({
+  id,
+  name,
+  kind,
+  ours: ours.map((contender) => seriesOf(contender, OUR_VALUES.get(id))),
+  baselines: baselines.map((contender) => seriesOf(contender)),
+}));
+const loopbackRows = allRows.filter(({ kind }) => kind !== 'delay');
+
+function resultsOf(rows: readonly RowResult[]): Results {
+  const machine = { cpu: '', cores: 2, memoryGiB: 1, system: '', node: '', go: '', fsyncMs: 1 };
+  return { date: '', command: '', machine, etcd: null, rows };
+}
+
+const unwrap = (text: string): string => text.replaceAll(/\s+/g, ' ');
+
+describe('a published run', () => {
+  it('summarizes delays, loopback and losses in three sentences', () => {
+    expect(unwrap(formatReadmeSummary(allRows)).split('. ')).toEqual([
+      expect.stringMatching(/^With emulated .* latency is 50% to 110% of/),
+      expect.stringMatching(/^On loopback.* 0.8 to 2 times the write throughput/),
+      'Go is up to 1.3 times as fast for some workloads with delays and 64 KiB commands.',
+    ]);
+    expect(unwrap(formatSummary(allRows))).toContain('takes 5 ms (Go: 100 ms)');
+  });
+
+  it("shows the limit and Go's settings beside each latency", () => {
+    const tables = formatTables(resultsOf(allRows));
+    expect(tables).toContain('1 writer | quorate, LMDB | defaults | 50 | **2** | 4.4 | 300 |');
+    expect(tables).toContain('large batches, `MaxRPCsInFlight=128`');
+    expect(tables).not.toContain('does not include');
+    expect(renderChart(resultsOf(allRows))).toContain('(limit: 4.4 ms)');
+  });
+
+  it('says so if it has no results with delays', () => {
+    const results = resultsOf(loopbackRows);
+    const texts = [
+      formatReadmeSummary(loopbackRows),
+      formatSummary(loopbackRows),
+      renderChart(results),
+    ];
+    for (const text of texts.map(unwrap)) {
+      expect(text).toContain('no added network or disk delay');
+      expect(text).not.toMatch(/emulate|with delays/);
+    }
+    expect(formatTables(results)).toContain('does not include the workloads with emulated');
+    expect(formatTables(results)).not.toContain('The delays are emulated');
+  });
+
+  it('requires all the delay rows or none, and every other row', () => {
+    expect(missingRowIDs(allRows)).toEqual([]);
+    expect(missingRowIDs(loopbackRows)).toEqual([]);
+    expect(missingRowIDs(allRows.slice(1))).toEqual(['delay/lan-1']);
+    expect(missingRowIDs(loopbackRows.slice(1))).toEqual(['write/1']);
+  });
+});
