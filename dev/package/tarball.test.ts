@@ -72,7 +72,7 @@ describe('tarball checks', () => {
 
   it('finds no broken links in the published documents', () => {
     const shipped = allPaths()
-      .filter((path) => /^(docs\/.*|[A-Z]+\.md|LICENSE)$/.test(path))
+      .filter((path) => /^(docs\/.*|[A-Z]+\.md|LICENSE|examples\/raft-kv\/README\.md)$/.test(path))
       .filter((path) => !MAINTAINER_PAGES.test(path));
     const documents = shipped.filter((path) => path.endsWith('.md'));
     const texts = new Map(documents.map((path) => [path, readText(path)] as const));

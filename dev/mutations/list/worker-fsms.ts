@@ -33,7 +33,7 @@ export const workerFSMMutants: readonly Mutant[] = [
     name: 'thread-applies-after-stop',
     title: 'waiting commands are applied after a shutdown or an uncaught error',
     file: 'worker/hosted-fsm.ts',
-    find: 'if (!this.#isStopping) return;',
+    find: 'if (this.#stoppedAtMs === null) return;',
     replace: 'return;',
     search: 'raft',
     test: 'worker/hosted-fsm.test.ts',
