@@ -82,7 +82,7 @@ describe('InmemStore', () => {
       const randomEntries = (start: number, maxCount: number) => {
         const count = randomInteger(random, 1, maxCount);
         const term = randomInteger(random, 1, 9);
-        const size = randomInteger(random, 0, 50) === 0 ? 20_000 : 9;
+        const size = count <= 5 && randomInteger(random, 0, 3) === 0 ? 20_000 : 9;
         return Array.from({ length: count }, (_, i) => command(start + i, term, size));
       };
       const deleteFromModel = (min: number, max: number) => {
