@@ -8,7 +8,7 @@ const MODULE = join(ROOT, 'dev/bench/emulator');
 const PROGRAM = join(MODULE, 'bin/emulator');
 
 /** One server's slow link and slow disk. */
-export interface EmulatedHost {
+interface EmulatedHost {
   /** Where the other servers dial this one. */
   readonly address: string;
   readonly directory: string;
