@@ -200,7 +200,10 @@ describe('restoring a three-replica cluster', () => {
     replicas.start();
     await replicas.run(5000);
     for (const { isReady, node } of replicas.replicas) {
-      expect([isReady, node?.waitingFor]).toEqual([false, expect.stringMatching(/several.*reset/)]);
+      expect([isReady, node?.waitingFor]).toEqual([
+        false,
+        expect.stringMatching(/several.*#cluster-id-mismatch/),
+      ]);
     }
   });
 
