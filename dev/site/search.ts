@@ -158,6 +158,9 @@ export function editSearchScript(siteDirectory: string, pinned: PinnedResults): 
     if (!pattern.test(script)) throw new Error(`cannot find ${pattern} in ${path}`);
     script = script.replace(pattern, replace);
   };
+  // lunr joins each edge's label and node ID without a separator, so it confuses some words that
+  // contain digits. A query that matches one of the invented words then throws.
+  edit(/(\w+)=\1\+\w+\+\w+\.id\b/, (key) => `${key}+','`);
   // Search for `Config` when given `raft.Config`. Metric names continue in lowercase.
   edit(/\.value\.trim\(\)/, (query) => String.raw`${query}.replace(/^raft\.(?=[A-Z])/, '')`);
   // Rank whole words above parts of words, or "disk full" would find "Diskless workers" first.
