@@ -104,6 +104,60 @@ export const DIFFERENCE_SCRIPTS = {
     },
   },
 
+  'removes a voter while a new voter is catching up': {
+    async run(s) {
+      await s.cluster(['a', 'b', 'c']);
+      await s.call('d', 'start');
+      await s.call('d', 'block', { name: 'log' });
+      const add = s.must('a', 'addVoter', { server: 'd' }).then(() => 'resolved');
+      await s.view('d', ({ blockedCalls }) => blockedCalls === 1);
+      await s.must('a', 'removeServer', { server: 'c' });
+      const afterRemoval = (await s.view('a')).servers;
+      const addDuringCatchUp = await (s.driver.implementation === 'go'
+        ? add
+        : Promise.race([add, quietPeriod().then(() => 'pending')]));
+      await s.call('d', 'unblock', { name: 'log' });
+      await add;
+      return { addDuringCatchUp, afterRemoval, afterBoth: (await s.view('a')).servers };
+    },
+    differences: {
+      addDuringCatchUp: {
+        documented: 'A client waits for your join handler',
+        go: 'resolved',
+        quorate: 'pending',
+      },
+      afterRemoval: {
+        documented: 'You add a voter, and remove another without waiting',
+        go: '[{Voter a a} {Voter b b} {Voter d d}]',
+        quorate: '[{Voter a a} {Voter b b}]',
+      },
+    },
+  },
+
+  'lists snapshots while a follower restores one': {
+    async run(s) {
+      await s.cluster(['a']);
+      await s.must('a', 'apply', { data: 'x' });
+      await s.must('a', 'snapshot');
+      // After a restore, a new server can catch up only from the snapshot.
+      await s.must('a', 'restore');
+      await s.call('b', 'start');
+      await s.call('b', 'block', { name: 'restore' });
+      await s.must('a', 'addNonvoter', { server: 'b', unchecked: true });
+      const during = await s.view('b', ({ blockedCalls }) => blockedCalls === 1);
+      await s.call('b', 'unblock', { name: 'restore' });
+      await s.view('b', ({ commands, snapshots }) => commands === 1 && snapshots.length === 1);
+      return { listedDuringRestore: during.snapshots.length };
+    },
+    differences: {
+      listedDuringRestore: {
+        documented: 'The FSM needs the index of the snapshot that it is restoring',
+        go: 1,
+        quorate: 0,
+      },
+    },
+  },
+
   'removes a voter that the quorum needs': loseQuorum('removeServer', '[{Voter a a} {Voter c c}]'),
 
   'demotes a voter that the quorum needs': loseQuorum(

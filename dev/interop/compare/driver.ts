@@ -2,7 +2,7 @@
 export type Request = NodeRequest | LibraryRequest;
 
 /** The points at which a script can block or fail a node: store writes and FSM calls. */
-export type FaultPoint = 'log' | 'stable' | 'apply' | 'stall' | 'persist';
+export type FaultPoint = 'log' | 'stable' | 'apply' | 'stall' | 'persist' | 'restore';
 
 export interface NodeRequest {
   readonly op:

@@ -52,6 +52,7 @@ export class Journal implements FSM {
 
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     this.record('restore');
+    await this.#faults.pass('restore');
     this.commands = Number(await json(reader));
   }
 

@@ -66,6 +66,7 @@ func (j *journal) Snapshot() (raft.FSMSnapshot, error) {
 
 func (j *journal) Restore(reader io.ReadCloser) error {
 	j.record("restore")
+	check(j.faults.pass("restore"))
 	j.lock.Lock()
 	defer j.lock.Unlock()
 	return json.NewDecoder(reader).Decode(&j.commands)
