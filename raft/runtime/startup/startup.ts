@@ -1,5 +1,4 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { assertIndex } from '../../../internal/validators.ts';
 import type { Config } from '../../config.ts';
 import { inConfiguration } from '../../configuration.ts';
 import { decodePeers } from '../../configuration-codec.ts';
@@ -41,12 +40,12 @@ import {
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
   NEEDED_SNAPSHOT,
+  PRERELEASE_CAMPAIGN_INDEX,
   readRecord,
   readStoredBytes,
   readUint64,
   type SnapshotEnd,
   type StableStore,
-  stableRecord,
   writeRecord,
 } from '../../ports/stable.ts';
 import { missingEntryError, readTermsAtStartup } from '../log/read-term-index.ts';
@@ -182,8 +181,7 @@ async function readCampaignGuard(
 ): Promise<CampaignGuard | null> {
   const guard = await readRecord(stable, CAMPAIGN_GUARD);
   if (guard !== null) return guard;
-  if (lastIndex >= (await readRecord(stable, stableRecord('CampaignIndex', assertIndex, 0))))
-    return null;
+  if (lastIndex >= (await readRecord(stable, PRERELEASE_CAMPAIGN_INDEX))) return null;
   throw new RaftError(
     'ERR_STORE_FORMAT',
     'this server was still catching up on a prerelease build: let it finish on that build first',
