@@ -30,9 +30,9 @@ import {
 
 const EVIDENCE_FILE = join(tmpdir(), `quorate-bench-${process.pid}.log`);
 
-function newTrial(row: Row, contender: Contender, plan: Plan): Trial {
+function newTrial(row: Row, contender: Contender, warmUpSeconds: number): Trial {
   return new Trial(contender, {
-    warmUpSeconds: initialWarmUpSeconds(row, contender, plan),
+    warmUpSeconds,
     newRunner: () => newRunner(row, contender),
     async saveEvidence(event, details) {
       const title = `${row.id}, ${labelOf(contender)}: ${event}`;
@@ -60,8 +60,8 @@ async function screenBaselines(row: Row, plan: Plan): Promise<Contender[]> {
   const selected: Contender[] = [];
   for (const name of new Set(row.baselines.map((candidate) => candidate.name))) {
     const candidates = row.baselines.filter((candidate) => candidate.name === name);
-    const trials = candidates.map((candidate) => newTrial(row, candidate, plan));
-    await runInterleaved(trials, row, screeningPlan(plan));
+    const trials = candidates.map((candidate) => newTrial(row, candidate, 0));
+    await runInterleaved(trials, row, screeningPlan(row, plan));
     const baselines = trials.map(({ series }) => series);
     for (const series of baselines) {
       console.error(`  ${labelOf(series.contender)}: ${formatNumber(medianOf(series))} ms`);
@@ -84,9 +84,11 @@ function supportedRows(rows: readonly Row[]): readonly Row[] {
 }
 
 async function measureRow(row: Row, plan: Plan): Promise<RowResult> {
-  const ours = row.ours.map((contender) => newTrial(row, contender, plan));
+  const trialOf = (contender: Contender) =>
+    newTrial(row, contender, initialWarmUpSeconds(row, contender, plan));
+  const ours = row.ours.map(trialOf);
   const selected = row.kind === 'delay' ? await screenBaselines(row, plan) : row.baselines;
-  const baselines = selected.map((contender) => newTrial(row, contender, plan));
+  const baselines = selected.map(trialOf);
   const all = [...ours, ...baselines];
   const groups = row.hasLargeHeap ? all.map((trial) => [trial]) : [all];
   for (const group of groups) await runInterleaved(group, row, plan);

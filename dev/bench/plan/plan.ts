@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import type { Contender } from './contenders.ts';
-import { defaultRows, extraRows, type Row } from './rows.ts';
+import { defaultRows, extraRows, FLUSH_MS, type Row } from './rows.ts';
 
 /** Where a full run is saved, and the default input of `publish`. */
 export const RESULTS_FILE = 'dev/bench/results.json';
@@ -68,13 +68,17 @@ export function roundsOf({ kind }: Row, { rounds }: Plan): number {
 }
 
 /** The single short round that selects Go's settings for a delay row. */
-export function screeningPlan(plan: Plan): Plan {
-  return { ...plan, rounds: 1, length: { ...plan.length, seconds: plan.length.seconds / 2 } };
+export function screeningPlan(row: Row, plan: Plan): Plan {
+  // A leader with a slow disk completes too few batches in half a round.
+  const hasSlowLeader = row.kind === 'delay' && row.leaderFlushMs > FLUSH_MS;
+  const seconds = plan.length.seconds / (hasSlowLeader ? 1 : 2);
+  return { ...plan, rounds: 1, length: { ...plan.length, seconds } };
 }
 
 /** How long a new cluster runs under load before its first round. */
 export function initialWarmUpSeconds(row: Row, { kind }: Contender, { divisor }: Plan): number {
-  if (row.kind === 'delay') return kind === 'go' ? 0 : 6 / divisor;
+  // A new store grows its files often, which is expensive on a slow disk for both sides.
+  if (row.kind === 'delay') return 6 / divisor;
   if (row.kind !== 'load') return 0;
   // Go has no JIT compiler. V8 optimizes by call count, which one client raises slowly.
   if (kind === 'go') return 1 / divisor;
@@ -109,7 +113,7 @@ export function estimateSeconds(rows: readonly Row[], plan: Plan): number {
     const [setup, round] = costSeconds(row, plan);
     let baselines: readonly Contender[] = row.baselines;
     if (row.kind === 'delay') {
-      const [, screening] = costSeconds(row, screeningPlan(plan));
+      const [, screening] = costSeconds(row, screeningPlan(row, plan));
       total += baselines.length * (setup + screening);
       // One candidate remains for each of our stores.
       baselines = baselines.slice(0, row.ours.length);
