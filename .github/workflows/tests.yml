@@ -45,5 +45,12 @@ jobs:
       - run: npm ci
       - run: npm run demo
       - run: npm test
-      - run: npm run test:slow -- addons/replica/backup/ addons/replica/start addons/cli/verify
+      # The slow tests that depend most on the operating system's files and sockets.
+      - run: >-
+          npm run test:slow --
+          addons/admin/archive/archive addons/cli/verify addons/gossip/stream-server
+          addons/replica/backup/ addons/replica/reset/reset-store addons/replica/start
+          store/lmdb/corrupt-pages store/lmdb/lmdb-check transport/conformance
+          transport/stream/handshake-gate transport/stream/member-credentials
+          transport/stream/tls-options
       - run: npm run pack:check
