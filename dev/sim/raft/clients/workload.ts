@@ -95,9 +95,9 @@ export class Workload {
 
   /** Checks that the client history is linearizable. Returns false if the check is inconclusive. */
   checkHistory(): boolean {
-    const { checker, profile } = this.#cluster.world;
+    const { checker } = this.#cluster.world;
     // A user restore replaces the state, which a history of writes cannot model.
-    if (profile.userRestores || checker.facts.hasUserRestores) {
+    if (checker.facts.hasUserRestores) {
       checker.facts.exemptions.add('history-with-restores');
       return true;
     }
