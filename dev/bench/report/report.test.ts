@@ -39,11 +39,11 @@ const unwrap = (text: string): string => text.replaceAll(/\s+/g, ' ');
 describe('a published run', () => {
   it('summarizes delays, loopback and losses in three sentences', () => {
     expect(unwrap(formatReadmeSummary(allRows)).split('. ')).toEqual([
-      expect.stringMatching(/^With emulated .* latency is 50% to 110% of/),
+      expect.stringMatching(/^With the same emulated .* latency is 50% to 110% of/),
       expect.stringMatching(/^On loopback.* 0.8 to 2 times the write throughput/),
-      'Go is up to 1.3 times as fast for some workloads with delays and 64 KiB commands.',
+      'With similar stores, Go is up to 1.3 times as fast for some workloads with delays and 64 KiB commands.',
     ]);
-    expect(unwrap(formatSummary(allRows))).toContain('takes 5 ms (Go: 100 ms)');
+    expect(unwrap(formatSummary(allRows))).toContain('is 5 ms (Go: 100 ms)');
   });
 
   it("shows the limit and Go's settings beside each latency", () => {

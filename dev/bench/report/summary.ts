@@ -23,7 +23,7 @@ const PLAIN_NAMES = new Map([
   ['write/4k', '4 KiB commands'],
   ['write/64k', '64 KiB commands'],
   ['read/1', 'a single reader'],
-  ['slow/command', 'slow commands'],
+  ['slow/command', 'slow commands on the main thread'],
   ['heap/4k', 'a large heap'],
   ['heap/install', 'snapshot transfers'],
 ]);
@@ -93,7 +93,7 @@ function formatDelays(rows: readonly RowResult[]): string {
   }
   const shares = compareSimilarStores(rows, /^delay\/(lan|wan)-/).map(({ ratio }) => 100 / ratio);
   const [low, high] = [Math.min(...shares), Math.max(...shares)].map(Math.round);
-  return `With emulated network and disk delays, quorate's median write latency is ${low}% to ${high}% of hashicorp/raft's with the same kind of store.`;
+  return `With the same emulated network and disk delays on every server, quorate's median write latency is ${low}% to ${high}% of hashicorp/raft's with the same kind of store.`;
 }
 
 function headlines(rows: readonly RowResult[]): string[] {
@@ -103,7 +103,7 @@ function headlines(rows: readonly RowResult[]): string[] {
     formatDelays(rows),
     ...compare(rows, /^delay\/slow-leader$/, node.store, go.name).map(
       (each) =>
-        `When only the leader's disk is slow, the median write to a write-ahead log takes ${versus(each, 'ms')}.`,
+        `When only the leader's disk is slow, the median write latency with a write-ahead log is ${versus(each, 'ms')}.`,
     ),
     `On loopback, with both sides tuned, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, depending on the workload.`,
     `With a write-ahead log (WAL) on both sides, it has ${withWAL} the throughput of raft-wal.`,
@@ -138,10 +138,10 @@ function plainNameOf({ row }: Comparison): string {
 /** Names the workloads in which Go wins with the same kind of store. */
 function formatSimilarStoreLosses(rows: readonly RowResult[]): string {
   const lost = compareSimilarStores(rows, /./).filter(({ ratio }) => ratio < 1 / TIE);
-  if (lost.length === 0) return 'Go is at most 5% faster in any workload.';
+  if (lost.length === 0) return 'With similar stores, Go is at most 5% faster in any workload.';
   const names = [...new Set(lost.map(plainNameOf))];
   const factor = formatNumber(1 / Math.min(...lost.map(({ ratio }) => ratio)), 2);
-  return `Go is up to ${factor} times as fast for ${formatList(names)}.`;
+  return `With similar stores, Go is up to ${factor} times as fast for ${formatList(names)}.`;
 }
 
 /** The three sentences under the README's chart: delays, loopback, and where Go is faster. */
