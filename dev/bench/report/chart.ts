@@ -9,6 +9,7 @@ import {
   comparedSeries,
   fasterConfigurations,
   hasDelayRows,
+  isComparable,
   isThroughput,
   medianOf,
   type Results,
@@ -107,7 +108,7 @@ export function renderChart({ rows, machine }: Results): string {
   const first = { left: MARGIN, top: 0 };
   const second = { left: MARGIN + PANEL_WIDTH, top: 0 };
   for (const { title, ids } of PANELS) {
-    const shown = rows.filter(({ id }) => ids.test(id));
+    const shown = rows.filter((row) => ids.test(row.id) && isComparable(row));
     if (shown.length === 0) continue;
     const column = first.top <= second.top ? first : second;
     marks.push(

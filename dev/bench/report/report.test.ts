@@ -6,6 +6,7 @@ import { renderChart } from './chart.ts';
 import { formatTables } from './report.ts';
 import { missingRowIDs, type Results, type RowResult } from './results.ts';
 import { formatReadmeSummary, formatSummary } from './summary.ts';
+import { formatTargets } from './targets.ts';
 
 /** Every other value, on either side, is 100. */
 const OUR_VALUES = new Map([
@@ -39,7 +40,7 @@ const unwrap = (text: string): string => text.replaceAll(/\s+/g, ' ');
 describe('a published run', () => {
   it('summarizes delays, loopback and losses in three sentences', () => {
     expect(unwrap(formatReadmeSummary(allRows)).split('. ')).toEqual([
-      expect.stringMatching(/^With the same emulated .* latency is 50% to 110% of/),
+      expect.stringMatching(/^With emulated .* latency is 50% to 110% of/),
       expect.stringMatching(/^On loopback.* 0.8 to 2 times the write throughput/),
       'With similar stores, Go is up to 1.3 times as fast for some workloads with delays and 64 KiB commands.',
     ]);
@@ -67,6 +68,19 @@ describe('a published run', () => {
     }
     expect(formatTables(results)).toContain('does not include the workloads with emulated');
     expect(formatTables(results)).not.toContain('The delays are emulated');
+  });
+
+  it.each([
+    [3, true],
+    [2, false],
+  ])('compares the service only if every snapshot ran under load (%i)', (snapshots, isCompared) => {
+    const samples = [{ value: 50, snapshots }];
+    const rows = allRows.map((row) =>
+      row.kind === 'service' ? { ...row, ours: row.ours.map((one) => ({ ...one, samples })) } : row,
+    );
+    expect(renderChart(resultsOf(rows)).includes('during snapshots')).toBe(isCompared);
+    expect(unwrap(formatSummary(rows)).includes('not comparable')).toBe(!isCompared);
+    expect(formatTargets(rows).includes('not comparable')).toBe(!isCompared);
   });
 
   it('requires all the delay rows or none, and every other row', () => {

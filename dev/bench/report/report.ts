@@ -65,7 +65,7 @@ const SECTIONS = [
     title: 'Service latency',
     ids: /^service\//,
     caption:
-      'A state machine with a million records receives 1,000 writes per second while each server takes one snapshot per round. A pause counts against every write that it delays.',
+      'A state machine with a million records receives 1,000 writes per second while each server takes one snapshot per round. A pause counts against every write that it delays. The latencies are comparable only if all three snapshots finish under load. A system with fewer was slower to take its snapshots, and part of their cost was not measured.',
   },
   {
     title: 'Downtime after a leader crash',

@@ -4,6 +4,9 @@ import type { Series } from '../measure/trial.ts';
 import { defaultRows, type Row } from '../plan/rows.ts';
 import { type Interval, median, ratioOfMedians } from '../statistics.ts';
 
+/** Each of the service's servers takes one snapshot. */
+const SNAPSHOTS_PER_ROUND = 3;
+
 /** The measurements of a row. */
 export interface RowResult extends Pick<Row, 'id' | 'name' | 'kind' | 'hasLargeHeap'> {
   readonly ours: readonly Series[];
@@ -51,6 +54,16 @@ export function isThroughput({ kind }: Pick<RowResult, 'kind'>): boolean {
 /** Whether a run includes the rows with emulated delays, which not every machine can measure. */
 export function hasDelayRows(rows: readonly RowResult[]): boolean {
   return rows.some(({ kind }) => kind === 'delay');
+}
+
+/**
+ * Whether every contender did the same work. In the service row, a snapshot that outlasts the load
+ * leaves part of its cost unmeasured.
+ */
+export function isComparable({ ours, baselines }: RowResult): boolean {
+  return [...ours, ...baselines]
+    .flatMap(({ samples }) => samples)
+    .every(({ snapshots }) => snapshots === undefined || snapshots === SNAPSHOTS_PER_ROUND);
 }
 
 /** The rows that a run still needs to be published. It must have all the delay rows or none. */

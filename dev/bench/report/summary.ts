@@ -6,6 +6,7 @@ import {
   comparedSeries,
   fastestBaseline,
   hasDelayRows,
+  isComparable,
   medianOf,
   type RowResult,
   ratioOf,
@@ -73,6 +74,12 @@ function versus({ ours, baseline }: Comparison, unit: string): string {
   return `${a} ${unit} (Go: ${b} ${unit})`;
 }
 
+function formatService(comparison: Comparison): string {
+  const result = `A service with a million records has a p99 latency of ${versus(comparison, 'ms')}.`;
+  if (isComparable(comparison.row)) return result;
+  return `${result} **These figures are not comparable**, because some snapshots [finished after the load had ended](#service-latency).`;
+}
+
 /** Go's faster configuration may trade memory for speed, so the sentence names its smallest too. */
 function formatMemory({ row, ours, baseline }: Comparison): string {
   const peakMB = (series: Series): number => medianOf(series, 'peakMB');
@@ -93,7 +100,7 @@ function formatDelays(rows: readonly RowResult[]): string {
   }
   const shares = compareSimilarStores(rows, /^delay\/(lan|wan)-/).map(({ ratio }) => 100 / ratio);
   const [low, high] = [Math.min(...shares), Math.max(...shares)].map(Math.round);
-  return `With the same emulated network and disk delays on every server, quorate's median write latency is ${low}% to ${high}% of hashicorp/raft's with the same kind of store.`;
+  return `With emulated network and disk delays on healthy servers, quorate's median write latency is ${low}% to ${high}% of hashicorp/raft's with the same kind of store.`;
 }
 
 function headlines(rows: readonly RowResult[]): string[] {
@@ -110,9 +117,7 @@ function headlines(rows: readonly RowResult[]): string[] {
     ...compare(rows, /^recovery\/kill$/).map(
       (each) => `Failover after a process crash takes ${versus(each, 'ms')}.`,
     ),
-    ...compare(rows, /^service\//).map(
-      (each) => `A service with a million records has a p99 latency of ${versus(each, 'ms')}.`,
-    ),
+    ...compare(rows, /^service\//).map(formatService),
   ];
 }
 
@@ -141,7 +146,8 @@ function formatSimilarStoreLosses(rows: readonly RowResult[]): string {
   if (lost.length === 0) return 'With similar stores, Go is at most 5% faster in any workload.';
   const names = [...new Set(lost.map(plainNameOf))];
   const factor = formatNumber(1 / Math.min(...lost.map(({ ratio }) => ratio)), 2);
-  return `With similar stores, Go is up to ${factor} times as fast for ${formatList(names)}.`;
+  const where = lost.some(({ row }) => row.kind === 'delay') ? '' : ' on loopback';
+  return `With similar stores, Go is up to ${factor} times as fast${where} for ${formatList(names)}.`;
 }
 
 /** The three sentences under the README's chart: delays, loopback, and where Go is faster. */

@@ -4,6 +4,7 @@ import {
   comparedSeries,
   type Field,
   fastestBaseline,
+  isComparable,
   medianOf,
   type RowResult,
   ratioOf,
@@ -47,6 +48,7 @@ const mark = (isMet: boolean): string => (isMet ? '' : ', **missed**');
 function linesOf(row: RowResult): string[][] {
   const label = (field = 'value') => `\`${row.id}\`${field === 'value' ? '' : `, ${field}`}`;
   const ratios = MIN_RATIOS.filter(([id]) => id === row.id).map(([, name, other, min, field]) => {
+    if (!isComparable(row)) return [label(field), name, other, 'not comparable', `≥ ${min}`];
     const ours = comparedSeries(row).find(({ contender }) => contender.name === name);
     const baseline = fastestBaseline(row, other);
     const ratio = ours && baseline && ratioOf(row, ours, baseline, field);
