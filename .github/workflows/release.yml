@@ -45,7 +45,8 @@ jobs:
           path: quorate-*.tgz
           if-no-files-found: error
 
-  # This job has the npm token, so it must not run code from the repository or its dependencies.
+  # This job is npm's trusted publisher, so it must not run code from the repository or its
+  # dependencies.
   npm:
     needs: [tests, prepare]
     runs-on: ubuntu-latest
@@ -62,8 +63,6 @@ jobs:
         with:
           name: package
       - run: npm publish ./quorate-*.tgz --ignore-scripts --provenance --tag ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
-        env:
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
 
   site:
     needs: npm
