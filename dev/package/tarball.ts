@@ -29,7 +29,8 @@ export function npmCommand(...args: string[]): [file: string, args: string[]] {
 export function pack(...options: string[]): Packed {
   const args = ['pack', '--json', '--foreground-scripts=false', ...options];
   const stdout = execFileSync(...npmCommand(...args), { encoding: 'utf8' });
-  const [packed]: Packed[] = JSON.parse(stdout.slice(stdout.indexOf('[')));
+  // npm 11 prints an array, and npm 12 prints an object keyed by package name.
+  const [packed] = Object.values<Packed>(JSON.parse(stdout.slice(stdout.search(/^[[{]/m))));
   if (packed === undefined) throw new Error(`npm pack reported no tarball: ${stdout}`);
   return packed;
 }
