@@ -4,6 +4,7 @@ import { contenders, settingsOf } from '../plan/contenders.ts';
 import { formatList, formatNumber, formatRatio, formatTable, wrap } from './markdown.ts';
 import {
   comparedSeries,
+  type Field,
   fastestBaseline,
   hasDelayRows,
   isComparable,
@@ -69,13 +70,13 @@ function span(comparisons: readonly Comparison[]): string {
   return `${formatNumber(Math.min(...ratios), 2)} to ${formatNumber(Math.max(...ratios), 2)} times`;
 }
 
-function versus({ ours, baseline }: Comparison, unit: string): string {
-  const [a, b] = [ours, baseline].map((series) => formatNumber(medianOf(series)));
+function versus({ ours, baseline }: Comparison, unit: string, field?: Field): string {
+  const [a, b] = [ours, baseline].map((series) => formatNumber(medianOf(series, field)));
   return `${a} ${unit} (Go: ${b} ${unit})`;
 }
 
 function formatService(comparison: Comparison): string {
-  const result = `A service with a million records has a p99 latency of ${versus(comparison, 'ms')}.`;
+  const result = `During snapshots, a service with a million records has a median latency of ${versus(comparison, 'ms', 'p50Ms')} and a p99 latency of ${versus(comparison, 'ms')}.`;
   if (isComparable(comparison.row)) return result;
   return `${result} **These figures are not comparable**, because some snapshots [finished after the load had ended](#service-latency).`;
 }
@@ -166,7 +167,7 @@ export function formatSummary(rows: readonly RowResult[]): string {
     const lost = losses(compare(rows, /./, store));
     return lost.length === 0
       ? `No Go configuration is more than 5% faster than quorate with ${name}.`
-      : `**Go is faster** than quorate with ${name} in these workloads: ${formatList(lost)}.`;
+      : `With its fastest store, **Go is faster** than quorate with ${name} in these workloads: ${formatList(lost)}.`;
   });
   const memory = compare(rows, /^service\//).map(formatMemory);
   const crossed = span(compare(rows, /^write\//, lmdb.store, go.name));
