@@ -238,18 +238,49 @@ function call(subject: Subject, step: Step, server: LeaderInfo): Future | undefi
 }
 
 /** True if the result on a real node depends on scheduling that a fake node does not model. */
-function dependsOnTiming({ name, offset }: Step, real: RaftNode): boolean {
+function dependsOnTiming({ name, offset }: Step, real: RaftNode, isSnapshotting: boolean): boolean {
   const backlog = real.lastIndex() - real.status().fsmIndex;
-  // A snapshot overtakes some of the state machine's backlog.
-  if (name === 'snapshot') return backlog > 1;
+  // A snapshot overtakes some of the state machine's backlog, and later entries overtake a
+  // snapshot that waits for another one.
+  if (name === 'snapshot') return backlog > 1 || isSnapshotting;
   // Every other call stalls while a restore waits for the state machine.
   if (name === 'restore') return backlog > 0;
   // The node may have stopped before it applied its successor's no-op entry.
   return name === 'waitForApplied' && offset === 0 && real.state() === RaftState.Shutdown;
 }
 
+/**
+ * A real node finishes a snapshot while it applies later entries. If one of them stops the node,
+ * timing decides whether the snapshot is interrupted. A fake node always finishes it first.
+ */
+function acceptInterruptedSnapshot(real: Subject, fake: Subject, slot: number): void {
+  const isInterrupted = codeOf(real.results[slot]) === 'ERR_RAFT_SHUTDOWN';
+  if (isInterrupted && fake.results[slot] !== 'pending') fake.results[slot] = real.results[slot];
+}
+
 /** Virtual time in which a real cluster finishes a call, including any election that follows. */
 const SETTLE_MS = 120;
+
+const RESUME: Step = {
+  name: 'resumeFSM',
+  command: 'valid',
+  server: 'peer',
+  timeout: 'none',
+  offset: 0,
+};
+
+/**
+ * Yields the steps to run. A node that has removed itself waits only so long for its state machine,
+ * and a fake node ignores timeouts, so the state machine resumes one step after the removal.
+ */
+function* resumeAfterRemoval(sequence: readonly Step[], isRemoved: () => boolean): Generator<Step> {
+  let stepsSinceRemoval = 0;
+  for (const step of sequence) {
+    if (isRemoved()) stepsSinceRemoval++;
+    yield step;
+    if (stepsSinceRemoval === 1) yield RESUME;
+  }
+}
 
 async function compare(sequence: readonly Step[]): Promise<void> {
   const clock = newVirtualClock();
@@ -285,12 +316,16 @@ async function compare(sequence: readonly Step[]): Promise<void> {
     const fake = new Subject(fakeRaft, fakeFSM);
 
     let hasFormerMember = false;
-    for (const step of sequence) {
+    const snapshotSlots: number[] = [];
+    const isRemoved = (): boolean => leader.status().members.every(({ id }) => id !== self.id);
+    for (const step of resumeAfterRemoval(sequence, isRemoved)) {
       const server = step.server === 'self' ? self : peer;
-      if (dependsOnTiming(step, leader)) continue;
+      const isSnapshotting = snapshotSlots.some((slot) => real.results[slot] === 'pending');
+      if (dependsOnTiming(step, leader, isSnapshotting)) continue;
       hasFormerMember ||= leader.status().members.length === 1;
       const peerSnapshotIndex = snapshotIndexOf(other);
       const isEntry = /^apply|voter$|^removeServer$/i.test(step.name);
+      if (step.name === 'snapshot') snapshotSlots.push(real.results.length);
       real.record(() => call(real, step, server), isEntry);
       // `loseLeadership` fails every pending command, as if none were committed yet. The real
       // node has committed them, so the two are comparable only if there are none.
@@ -321,6 +356,9 @@ async function compare(sequence: readonly Step[]): Promise<void> {
         if (isTold && isMember) fakeRaft.loseLeadership({ id: peer.id, address: peer.address });
       }
       await settle();
+      if (step.name === 'resumeFSM') {
+        for (const slot of snapshotSlots) acceptInterruptedSnapshot(real, fake, slot);
+      }
       expect(fake.view()).toEqual(real.view());
       // A real node waits only so long for its state machine, and a fake node ignores timeouts.
       if (leader.state() === RaftState.Shutdown) for (const { fsm } of [real, fake]) fsm.resume();
@@ -333,14 +371,7 @@ async function compare(sequence: readonly Step[]): Promise<void> {
 
 it('behaves like a real node in random call sequences', { timeout: 900_000 }, async () => {
   const sequences = fc.array(steps, { maxLength: 20, size: 'max' });
-  const resume: Step = {
-    name: 'resumeFSM',
-    command: 'valid',
-    server: 'peer',
-    timeout: 'none',
-    offset: 0,
-  };
-  const property = fc.asyncProperty(sequences, (sequence) => compare([...sequence, resume]));
+  const property = fc.asyncProperty(sequences, (sequence) => compare([...sequence, RESUME]));
   await fc.assert(property, { seed: SEED, numRuns: isLong ? 2000 : 200 });
 });
 
@@ -377,3 +408,23 @@ it.each(['waitForApplied', 'readIndex'] as const)(
     ]);
   },
 );
+
+it.each([
+  { name: 'removeServer', command: 'valid' },
+  { name: 'apply', command: 'throws' },
+] as const)('settles a waiting snapshot if a later $name stops the node', async (stop) => {
+  const step = { command: 'valid', server: 'self', timeout: 'none', offset: 0 } as const;
+  await compare([
+    { ...step, name: 'pauseFSM' },
+    { ...step, name: 'apply' },
+    { ...step, name: 'snapshot' },
+    { ...step, ...stop },
+    { ...step, name: 'resumeFSM' },
+  ]);
+});
+
+it('behaves like a real node that has removed itself and waits for its state machine', async () => {
+  const step = { command: 'valid', server: 'self', timeout: 'none', offset: 0 } as const;
+  const names = ['pauseFSM', 'apply', 'removeServer', 'apply', 'apply', 'apply', 'apply'] as const;
+  await compare(names.map((name) => ({ ...step, name })));
+});
