@@ -238,15 +238,20 @@ function call(subject: Subject, step: Step, server: LeaderInfo): Future | undefi
 }
 
 /** True if the result on a real node depends on scheduling that a fake node does not model. */
-function dependsOnTiming({ name, offset }: Step, real: RaftNode, isSnapshotting: boolean): boolean {
+function dependsOnTiming(
+  { name, offset }: Step,
+  real: RaftNode,
+  fake: RaftNode,
+  isSnapshotting: boolean,
+): boolean {
   const backlog = real.lastIndex() - real.status().fsmIndex;
   // A snapshot overtakes some of the state machine's backlog, and later entries overtake a
   // snapshot that waits for another one.
   if (name === 'snapshot') return backlog > 1 || isSnapshotting;
   // Every other call stalls while a restore waits for the state machine.
   if (name === 'restore') return backlog > 0;
-  // The node may have stopped before it applied its successor's no-op entry.
-  return name === 'waitForApplied' && offset === 0 && real.state() === RaftState.Shutdown;
+  // While it stops, a real node may receive its successor's no-op entry and not apply it.
+  return name === 'waitForApplied' && offset <= 0 && real.lastIndex() > fake.lastIndex();
 }
 
 /**
@@ -321,7 +326,7 @@ async function compare(sequence: readonly Step[]): Promise<void> {
     for (const step of resumeAfterRemoval(sequence, isRemoved)) {
       const server = step.server === 'self' ? self : peer;
       const isSnapshotting = snapshotSlots.some((slot) => real.results[slot] === 'pending');
-      if (dependsOnTiming(step, leader, isSnapshotting)) continue;
+      if (dependsOnTiming(step, leader, fakeRaft, isSnapshotting)) continue;
       hasFormerMember ||= leader.status().members.length === 1;
       const peerSnapshotIndex = snapshotIndexOf(other);
       const isEntry = /^apply|voter$|^removeServer$/i.test(step.name);

@@ -211,6 +211,19 @@ describe.each(['Raft', 'FakeRaft'])('RaftNode contract: %s', (kind) => {
     expect(() => Reflect.apply(raft[method], raft, [-1])).toThrow(invalid);
   });
 
+  it('counts an entry as applied if the FSM finishes it during a shutdown', async () => {
+    const applying = newDeferred<void>();
+    const { raft, settle } = await start({ apply: () => applying.promise });
+    const future = raft.apply(command);
+    await settle();
+    const stopped = raft.shutdown({ transferLeadership: false });
+    expect(await codeOf(future)).toBe('ERR_RAFT_SHUTDOWN');
+    applying.resolve();
+    await stopped;
+    expect(await raft.waitForApplied(future.index()).error()).toBeNull();
+    expect(future.outcome()).toBe('unknown');
+  });
+
   it("hides the caller's async context from the FSM", async () => {
     const storage = new AsyncLocalStorage<string>();
     onTestFinished(() => storage.disable());

@@ -141,7 +141,6 @@ export class FakeLog {
     this.#inFlight.add(future);
     future.whenSettled(() => this.#inFlight.delete(future));
     const finish = (response: Response): void => {
-      if (this.#isClosed) return;
       this.applied.advance(index);
       future.applied(response);
     };
