@@ -6,6 +6,7 @@ import {
   exportTargets,
   fileListProblems,
   MAINTAINER_PAGES,
+  parsePackOutput,
 } from './tarball.ts';
 
 const exports = {
@@ -78,5 +79,16 @@ describe('tarball checks', () => {
     const texts = new Map(documents.map((path) => [path, readText(path)] as const));
     expect(texts.size).toBeGreaterThan(10);
     expect(deadLinks(texts, shipped)).toEqual([]);
+  });
+});
+
+describe('parsePackOutput', () => {
+  const packed = { filename: 'quorate-1.0.0.tgz', unpackedSize: 1, files: [{ path: 'LICENSE' }] };
+
+  it.each([
+    { version: 11, output: [packed] },
+    { version: 12, output: { quorate: packed } },
+  ])('reads the output of npm $version', ({ output }) => {
+    expect(parsePackOutput(`Ran 1 script.\n${JSON.stringify(output, null, 2)}\n`)).toEqual(packed);
   });
 });

@@ -28,7 +28,11 @@ export function npmCommand(...args: string[]): [file: string, args: string[]] {
 /** Runs `npm pack` with additional options. */
 export function pack(...options: string[]): Packed {
   const args = ['pack', '--json', '--foreground-scripts=false', ...options];
-  const stdout = execFileSync(...npmCommand(...args), { encoding: 'utf8' });
+  return parsePackOutput(execFileSync(...npmCommand(...args), { encoding: 'utf8' }));
+}
+
+/** Parses the output of `npm pack --json`, skipping any lines that a build printed first. */
+export function parsePackOutput(stdout: string): Packed {
   // npm 11 prints an array, and npm 12 prints an object keyed by package name.
   const [packed] = Object.values<Packed>(JSON.parse(stdout.slice(stdout.search(/^[[{]/m))));
   if (packed === undefined) throw new Error(`npm pack reported no tarball: ${stdout}`);
