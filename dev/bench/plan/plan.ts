@@ -77,7 +77,7 @@ export function screeningPlan(row: Row, plan: Plan): Plan {
 
 /** How long a new cluster runs under load before its first round. */
 export function initialWarmUpSeconds(row: Row, { kind }: Contender, { divisor }: Plan): number {
-  // A new store grows its files often, which is expensive on a slow disk for both sides.
+  // Both sides get the same warm-up, so that neither is measured with an empty store.
   if (row.kind === 'delay') return 6 / divisor;
   if (row.kind !== 'load') return 0;
   // Go has no JIT compiler. V8 optimizes by call count, which one client raises slowly.
