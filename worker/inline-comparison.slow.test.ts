@@ -43,25 +43,28 @@ async function runScript(seed: number, fsm: FSM, readCalls: () => Promise<string
     const extensions = between(0, 1) === 0 ? null : Uint8Array.of(between(0, 255));
     return raft.applyLog({ data, extensions }).then(describeResult);
   };
+  const takeSnapshot = async () => {
+    // A command comes last, because a worker FSM's snapshot would include a configuration.
+    await apply();
+    const snapshot = raft.snapshot();
+    await snapshot;
+    const { meta, reader } = await snapshot.open();
+    return [meta.index, await text(reader)];
+  };
   const steps: (() => Promise<unknown>)[] = [
     () => Promise.all(Array.from({ length: between(1, 30) }, apply)),
     () => raft.addNonvoter('b', `b:${between(1, 9)}`, 0, { unchecked: true }).error(),
     () => raft.removeServer('b').error(),
     () => restore(raft, between(-20, 60)),
-    async () => {
-      // A command comes last, because a worker FSM's snapshot would include a configuration.
-      await apply();
-      const snapshot = raft.snapshot();
-      await snapshot;
-      const { meta, reader } = await snapshot.open();
-      return [meta.index, await text(reader)];
-    },
+    takeSnapshot,
   ];
   const results: unknown[] = [];
   for (let count = 0; count < STEPS; count += 1) {
     results.push(describeResult(await steps[between(0, steps.length - 1)]?.()));
     await raft.barrier();
   }
+  // The random steps may not include a valid restore or a snapshot.
+  results.push(describeResult(await restore(raft, 1)), await takeSnapshot());
   const calls = await readCalls();
   const failing = seed % 2 === 0 ? restore(raft, 0.5) : raft.apply(utf8('throw')).error();
   const failure = describeResult(await failing);
