@@ -43,7 +43,10 @@ export class Program {
   /** Resolves once the process prints `text`; rejects if it exits first. */
   async waitForOutput(text: string): Promise<void> {
     while (!(this.output + this.log).includes(text)) {
-      if (this.hasExited) throw new Error(`process exited before printing "${text}":\n${this.log}`);
+      if (this.hasExited) {
+        const printed = this.output.slice(-MAX_LOG_LENGTH) + this.log;
+        throw new Error(`process exited before printing "${text}":\n${printed}`);
+      }
       await sleep(POLL_MS);
     }
   }
