@@ -13,6 +13,7 @@ import { type Entry, findPorts, type Name, type Servers } from './servers.ts';
 const FIRST_PORT = 7001;
 const PROGRESS_INTERVAL_MS = 100;
 const PARENT_INTERVAL_MS = 500;
+const SNAPSHOT_TIMEOUT_SECONDS = 600;
 /** The conventional exit code after SIGINT. */
 const INTERRUPTED = 130;
 
@@ -66,6 +67,14 @@ export async function verifyRecords(
 /** Runs a quorate subcommand without prompting. Throws if it fails. */
 export async function runCLI(...args: string[]): Promise<void> {
   await promisify(execFile)(process.execPath, [CLI, ...args, '--yes']);
+}
+
+/**
+ * Has a server take a snapshot. A snapshot worker runs at a low priority, so on a busy machine it
+ * can outlast the CLI's default timeout. A retry would only queue another snapshot.
+ */
+export function requestSnapshot(address: string): Promise<void> {
+  return runCLI('snapshot', address, `--timeout=${SNAPSHOT_TIMEOUT_SECONDS}`);
 }
 
 async function showStatus(address: string): Promise<void> {

@@ -5,6 +5,7 @@ import {
   formatNumber,
   printLine,
   readCities,
+  requestSnapshot,
   runCLI,
   runDemo,
   secondsSince,
@@ -50,7 +51,7 @@ async function killLeader(servers: RaftServers, load: Load): Promise<Name> {
 
 async function takeSnapshot(servers: RaftServers, name: Name): Promise<void> {
   await servers.ready(name);
-  await retry(() => runCLI('snapshot', servers.address(name)));
+  await retry(() => requestSnapshot(servers.address(name)));
   assert.doesNotMatch(servers.log(name), /main thread/);
   show('snapshot()', `${name} built a snapshot in a worker thread`);
 }

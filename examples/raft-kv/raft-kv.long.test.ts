@@ -14,7 +14,7 @@ import {
   type KeyValueOperation,
   keyValueModel,
 } from '../../testing/check/index.ts';
-import { runCLI } from '../demo/run.ts';
+import { requestSnapshot } from '../demo/run.ts';
 import { findPorts, NAMES, type Name, retry } from '../demo/servers.ts';
 import { RaftServers } from './demo-servers.ts';
 
@@ -122,7 +122,7 @@ it('stays linearizable through kills and lost disks when copied into a new proje
     await clients.makeProgress();
     await servers.start(leader);
 
-    if (hasSnapshots) for (const name of NAMES) await runCLI('snapshot', servers.address(name));
+    if (hasSnapshots) for (const name of NAMES) await requestSnapshot(servers.address(name));
     await writeMarker(leader);
     await Promise.all(NAMES.map((name) => servers.kill(name)));
     await Promise.all(NAMES.map((name) => servers.start(name)));

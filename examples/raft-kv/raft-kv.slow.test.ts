@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
-import { runCLI } from '../demo/run.ts';
+import { requestSnapshot } from '../demo/run.ts';
 import { findPorts, NAMES, type Name, retry } from '../demo/servers.ts';
 import { RaftServers } from './demo-servers.ts';
 
@@ -117,7 +117,7 @@ it.each([
 it('refuses to repeat init on a lost disk, and rejoins from a snapshot under a new ID', async () => {
   const records = Array.from({ length: 300 }, (_, i) => [`key${i}`, `\u2028é${i}`] as const);
   for (const record of records) await retry(() => servers.write('node1', [record]));
-  for (const name of ['node2', 'node3'] as const) await runCLI('snapshot', servers.address(name));
+  for (const name of ['node2', 'node3'] as const) await requestSnapshot(servers.address(name));
   const { id } = await servers.status('node1');
   await servers.loseDisk('node1');
   await expect(servers.init('node1')).rejects.toThrow('already belongs to a cluster');
