@@ -1,12 +1,15 @@
 import { afterEach, expect, it } from 'vitest';
 import { killChildren, runProgram } from '../cluster/program.ts';
 
+/** On a slow machine, the endurance run needs about 10 minutes of a CPU that other tests share. */
+const TEST_MS = 45 * 60_000;
+
 afterEach(killChildren);
 
 it.each([
   ['dist/dev/processes/measure/endurance.js', ['--applies', '5000000']],
   ['dist/dev/bench/snapshots/main.js', ['--objects', '10000', '--rounds', '1']],
-])('runs %s successfully with %j', async (program, args) => {
+])('runs %s successfully with %j', { timeout: TEST_MS }, async (program, args) => {
   const { code, out } = await runProgram(program, args);
   expect(out).toMatch(/^ok: /m);
   expect(code).toBe(0);
