@@ -222,7 +222,8 @@ function largeHeapRows(divisor: number): Row[] {
       ours: [fullyTuned({ ...lmdb, customers })],
       baselines: [{ ...bolt, customers }, fullyTuned({ ...bolt, customers })],
       writesPerSecond: 1000,
-      seconds: Math.max(24 / divisor, 1),
+      // Three consecutive snapshots must fit. Each takes about 12 seconds on two slow cores.
+      seconds: Math.max(60 / divisor, 1),
       hasLargeHeap: true,
     },
   ];
