@@ -164,6 +164,20 @@ const scenarios: Scenarios = {
     },
   ),
 
+  'accepts changes by a sole voter whose configuration is only in a snapshot': passes((fixture) => {
+    const alone = new Configuration(members.servers.slice(0, 1));
+    fixture.snapshot('a', 5, 1, alone);
+    fixture.vote('a', 2, 'a');
+    fixture.store('a', noop(6, 2));
+    fixture.step('a', { role: RaftState.Leader, term: 2, servers: alone, last: 6, commit: 6 });
+    fixture.checker.facts.uncheckedVoters.add('b');
+    fixture.store('a', configurationEntry(7, 2, withoutC.servers));
+    fixture.step('a', { servers: withoutC, serversAt: 7, last: 7, commit: 7 });
+    fixture.snapshot('a', 7, 2, withoutC);
+    fixture.store('a', configurationEntry(8, 2, withoutC.servers));
+    fixture.step('a', { serversAt: 8, last: 8 });
+  }),
+
   'rejects a removed leader that does not step down': breaks(
     'removed-leaders-step-down',
     (fixture) => {

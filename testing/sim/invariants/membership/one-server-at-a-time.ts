@@ -11,6 +11,10 @@ function votersThatDiffer(one: Configuration, other: Configuration): number {
   return left.length + voterIDs(other).filter((id) => !isVoter(one, id)).length;
 }
 
+function isSoleVoter(configuration: Configuration, node: NodeView): boolean {
+  return voterIDs(configuration).every((id) => id === node.id);
+}
+
 /**
  * A membership change adds or removes at most one voter, so the old and new majorities overlap. A
  * leader starts a change only after a majority has acknowledged an entry from its own term;
@@ -28,13 +32,19 @@ export const oneServerAtATime: Invariant = {
     const lastChange = new Map<number, number>();
     const check = (node: NodeView, { index, term, data }: Log): void => {
       const before = data === null ? undefined : facts.configurationBefore(index, term);
-      if (before === undefined || data === null) return;
+      if (before === undefined || data === null) {
+        // A restore leaves a gap in the log, so the preceding configuration may be in a snapshot.
+        const stored = facts.configurationsOf(node).find((fact) => fact.index < index);
+        if (stored === undefined || facts.leaderOf(term) !== node.id) return;
+        if (isSoleVoter(stored.configuration, node)) ledAlone.add(term);
+        return;
+      }
       const count = votersThatDiffer(before, decodeConfiguration(data));
       if (count > 1) violated(`${node.id} changed ${count} voters at index ${index}`);
       if (facts.leaderOf(term) !== node.id || ledAlone.has(term)) return;
       if (index <= (lastChange.get(term) ?? 0)) return;
       lastChange.set(term, index);
-      if (voterIDs(before).every((id) => id === node.id)) ledAlone.add(term);
+      if (isSoleVoter(before, node)) ledAlone.add(term);
       const from = first.get(term) ?? index;
       const holds = (id: string): boolean =>
         id === node.id || facts.replies.of(term, id).matchIndex >= from;
