@@ -13,3 +13,8 @@ it('reproduces a replica run from its seed, with or without tracing', async () =
   expect(second.traceHash).toBe(first.traceHash);
   expect((await runReplicas({ seed: 5 })).counts).toEqual(first.counts);
 });
+
+it('accepts a lock renewal that takes effect in the middle of a slow batch', async () => {
+  const { violation } = await runReplicas({ seed: 985000006 });
+  expect(violation).toBeNull();
+});

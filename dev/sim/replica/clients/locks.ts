@@ -193,13 +193,20 @@ async function runJob(
   return attempt.id;
 }
 
-/** Measures how long the replica applies nothing, and therefore cannot have seen a renewal. */
+/**
+ * Measures how long the replica neither starts nor finishes a batch. It cannot have seen a renewal
+ * that was sent during that time. The start counts because a renewal takes effect within its batch,
+ * but `fsmIndex` advances only after the whole batch.
+ */
 async function measureSilence(client: Client, attempt: LockAttempt): Promise<void> {
-  let last = { applied: -1, sinceAt: 0 };
+  let last = { applied: -1, isApplying: false, sinceAt: 0 };
   while (Math.min(attempt.signaledAt, attempt.endedAt) === NEVER) {
-    const { fsmIndex: applied } = client.replica.status();
+    const { fsmIndex: applied, commitIndex } = client.replica.status();
+    const isApplying = commitIndex > applied;
     const nowAt = client.now();
-    if (applied !== last.applied) last = { applied, sinceAt: nowAt };
+    if (applied !== last.applied || isApplying !== last.isApplying) {
+      last = { applied, isApplying, sinceAt: nowAt };
+    }
     attempt.silenceMs = Math.max(attempt.silenceMs, nowAt - last.sinceAt);
     await client.process.sleep(60);
   }
