@@ -186,6 +186,8 @@ const REMEDIES: readonly (readonly [readonly Code[], Remedy])[] = [
     ['corrupt', 'copied-directory', 'several-clusters', 'no-leader', 'no-leader-before-opening'],
     handleRejectedReset,
   ],
+  // The runbook's last resort: only gossip still remembers the other cluster.
+  [['several-clusters'], restartAll],
 ];
 
 /** Collects one round's reports, including from crash-looping hosts; `null` if all become ready. */

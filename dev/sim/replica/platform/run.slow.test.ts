@@ -21,3 +21,8 @@ it('replaces the first replica of a cluster that grew without changing its peers
   const { violation } = await runPlatform({ seed: 818924007 });
   expect(violation).toBeNull();
 });
+
+it('recovers from a cluster ID mismatch with a lost server that gossip remembers', async () => {
+  const { violation } = await runPlatform({ seed: 985000133 });
+  expect(violation).toBeNull();
+});
