@@ -126,6 +126,12 @@ it.each(Object.keys(SERVICES))('exits with code 1 when the replica stops in %s',
   expect(err).not.toMatch(/^Node\.js v/m);
 });
 
+it('does not bootstrap by default in docs/guides/discovery.md', async () => {
+  const { program } = await start(SERVICES['docs/guides/discovery.md']);
+  await program.waitForOutput('waiting for other replicas');
+  expect(program.log).toContain('bootstrap is false');
+});
+
 describe('the HTTP server in docs/getting-started/quickstart.md', () => {
   it('closes the connection without responding to oversized, chunked or pipelined requests', async () => {
     const { port } = await start(SERVICES['docs/getting-started/quickstart.md']);

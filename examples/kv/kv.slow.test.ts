@@ -81,7 +81,7 @@ describe('examples/kv', () => {
 describe('examples/kv/main.js', () => {
   const script = 'dist/examples/kv/main.js';
 
-  it('bootstraps from one gossip seed and adds a fourth server', async () => {
+  it('bootstraps from one gossip seed, only with --bootstrap, and adds a fourth server', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-kv-'));
     const gossip = await freeAddress();
     const start = async (id: string, ...how: string[]) => {
@@ -93,9 +93,9 @@ describe('examples/kv/main.js', () => {
     };
     const joinArgs = async () => ['--gossip', await freeAddress(), '--join', gossip];
     try {
-      const a = await start('a', '--gossip', gossip, '--expect', '3');
-      const b = await start('b', ...(await joinArgs()), '--expect', '3');
-      const c = await start('c', ...(await joinArgs()), '--expect', '3');
+      const a = await start('a', '--gossip', gossip, '--expect', '3', '--bootstrap');
+      const b = await start('b', ...(await joinArgs()), '--expect', '3', '--bootstrap');
+      const c = await start('c', ...(await joinArgs()), '--expect', '3', '--bootstrap');
       expect((await fetch(b.url, { method: 'PUT', body: 'x' })).status).toBe(200);
       const d = await start('d', ...(await joinArgs()));
       await d.program.waitForOutput('this replica is ready');
@@ -104,10 +104,22 @@ describe('examples/kv/main.js', () => {
       expect(await (await fetch(d.url)).text()).toBe('x');
       for (const { program } of [b, c, d]) program.signal('SIGTERM');
       for (const { program } of [b, c, d]) expect(await program.exited).toBe(0);
+
+      // While every member is down, three empty servers must not create a second cluster.
+      const e = await start('e', '--gossip', gossip, '--expect', '3');
+      const f = await start('f', ...(await joinArgs()), '--expect', '3');
+      const g = await start('g', ...(await joinArgs()), '--expect', '3');
+      for (const { program } of [e, f, g]) await program.waitForOutput('bootstrap is false');
     } finally {
       await killChildren();
       await rm(directory, { recursive: true });
     }
+  });
+
+  it('rejects --join without --gossip instead of creating a single-server cluster', async () => {
+    const required = ['--id=a', '--raft=unused', '--http=unused', '--data=unused'];
+    const { code, err } = await runProgram(script, [...required, '--join=unused', '--bootstrap']);
+    expect([code, err]).toEqual([2, expect.stringContaining('require --gossip')]);
   });
 
   it('lists the required flags when some are missing', async () => {

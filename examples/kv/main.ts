@@ -2,11 +2,14 @@
  * The key-value store with configurable addresses and gossip-based discovery:
  *
  *     node dist/examples/kv/main.js --id NAME --raft HOST:PORT --http HOST:PORT --data DIRECTORY \
- *       --gossip IP:PORT --join IP:PORT --expect 3
+ *       --gossip IP:PORT --join IP:PORT --expect 3 [--bootstrap]
  *
  * Set --join to any other server's --gossip address. Pass --expect 3 to the first three servers
- * only. For a single-server cluster, replace --gossip, --join and --expect with --bootstrap. Across
- * machines, set the same GOSSIP_KEY everywhere; generate it with `openssl rand -base64 32`.
+ * only. For a single-server cluster, omit --gossip, --join and --expect. Across machines, set the
+ * same GOSSIP_KEY everywhere; generate it with `openssl rand -base64 32`.
+ *
+ * Pass --bootstrap to the first servers only when you create the cluster. Without it, servers that
+ * have lost their data wait instead of creating an empty cluster.
  */
 import { parseArgs } from 'node:util';
 import { replicatedMap, startReplica } from 'quorate/replica';
@@ -26,8 +29,12 @@ const { values } = parseArgs({
   },
 });
 const { id, raft, http, data, gossip, bootstrap, join, expect } = values;
-if ([id, raft, http, data].includes('') || bootstrap === (gossip !== '')) {
-  console.error('expected --id, --raft, --http and --data, and either --gossip or --bootstrap');
+if ([id, raft, http, data].includes('')) {
+  console.error('expected --id, --raft, --http and --data');
+  process.exit(2);
+}
+if (gossip === '' && (join.length > 0 || expect !== '0')) {
+  console.error('--join and --expect require --gossip');
   process.exit(2);
 }
 
@@ -35,8 +42,15 @@ const { GOSSIP_KEY: key } = process.env;
 const secretKeys = key === undefined ? [] : [key];
 const records = replicatedMap<string, unknown>();
 const discover = { bind: gossip, seeds: join, expect: Number(expect), secretKeys };
-const members = bootstrap ? { peers: { [id]: raft } } : { address: raft, discover };
-const replica = await startReplica({ id, cluster: 'kv', ...members, data, machine: records });
+const members = gossip === '' ? { peers: { [id]: raft } } : { address: raft, discover };
+const replica = await startReplica({
+  id,
+  cluster: 'kv',
+  ...members,
+  bootstrap,
+  data,
+  machine: records,
+});
 const { hostname: host, port } = new URL(`http://${http}`);
 await storeApp(replica, records).listen({ host, port: Number(port) });
 console.log(`${id} listening on http://${http}`);
