@@ -32,8 +32,37 @@ export class Fleet {
   /** Provisions a new machine without starting it. */
   provision(id: ServerID, manifest: Manifest): Host {
     const host = this.operator.provision(id, manifest);
-    this.stopped.add(host);
+    this.#add(host);
     return host;
+  }
+
+  /** Returns a retired machine to service, and starts it. */
+  revive(host: Host): void {
+    this.retired.delete(host);
+    this.#add(host);
+    this.start(host);
+  }
+
+  #add(host: Host): void {
+    if (this.#isSurplusInitialVoter(host)) {
+      this.operator.site.service.setManifest(host, { expect: 0 });
+      this.operator.site.count('surplus initial voters made join-only');
+    }
+    this.stopped.add(host);
+  }
+
+  /**
+   * Returns true if this machine is empty and sets `expect`, although that many others already do.
+   * The discovery guide forbids that: enough empty machines could then bootstrap without ever
+   * hearing of the one that has the data. With `bootstrap: false`, any number may set `expect`.
+   */
+  #isSurplusInitialVoter(host: Host): boolean {
+    const { service } = this.operator.site;
+    const manifest = service.manifestOf(host);
+    if (!service.bootstrap || storedClusterID(host) !== '') return false;
+    if (!('expect' in manifest) || manifest.expect === 0) return false;
+    const others = this.all.filter((other) => other !== host && service.isInitialVoter(other));
+    return others.length >= manifest.expect;
   }
 
   start(host: Host): void {

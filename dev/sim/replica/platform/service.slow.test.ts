@@ -6,7 +6,7 @@ import { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { newWorld } from '../../../../testing/sim/world/world.ts';
 import { isServingRequests } from '../faults.ts';
 import { SCRIPTED_PROFILE } from '../profiles.ts';
-import { Service } from './service.ts';
+import { Service, storedClusterID } from './service.ts';
 
 it('defers bootstrap while gossip remembers a lost member, until all replicas restart', async () => {
   const world = newWorld({ seed: 1, profile: SCRIPTED_PROFILE, rules: [], traceLines: 0 });
@@ -35,6 +35,28 @@ it('defers bootstrap while gossip remembers a lost member, until all replicas re
   await run(1000);
   cluster.start();
   expect(await allServe()).toBe(true);
+});
+
+it.each([
+  { outcome: 'bootstrap a second cluster by default', bootstrap: true, clusters: 2 },
+  { outcome: 'wait if bootstrap is false', bootstrap: false, clusters: 1 },
+])('three empty initial voters, while a fourth is down, $outcome', async (row) => {
+  const world = newWorld({ seed: 1, profile: SCRIPTED_PROFILE, rules: [], traceLines: 0 });
+  const service = new Service('orders', world, REPLICA_LIMITS);
+  const { cluster } = service;
+  const survivor = cluster.add('a');
+  const lost = [cluster.add('b'), cluster.add('c')];
+  for (const host of service.hosts) service.start(host, { expect: 3 });
+  expect(await cluster.until(() => service.hosts.every(isServingRequests), 20_000)).toBe(true);
+
+  survivor.crash('kill');
+  for (const host of lost) cluster.lose(host);
+  await cluster.until(() => false, 1000);
+  service.bootstrap = row.bootstrap;
+  for (const id of ['d', 'e', 'f']) service.start(cluster.add(id), { expect: 3 });
+  await cluster.until(() => false, 20_000);
+  const clusterIDs = new Set(service.hosts.map(storedClusterID).filter((id) => id !== ''));
+  expect(clusterIDs.size).toBe(row.clusters);
 });
 
 it('rejects a recovery on a join-only replica but accepts it on an initial voter', async () => {

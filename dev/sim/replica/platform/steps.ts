@@ -74,9 +74,7 @@ function reviveOldMachine(fleet: Fleet): void {
       return;
     fleet.retire(successor, true);
   }
-  fleet.retired.delete(old);
-  fleet.stopped.add(old);
-  fleet.start(old);
+  fleet.revive(old);
 }
 
 /** Sets `peers` on the listed machines, effective at their next start. */
