@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { Crc64 } from '../internal/checksum/crc64.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
+import { SYNC_STEP_BYTES } from '../internal/files/bulk-file.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { assertBytes } from '../internal/validators.ts';
 import { ErrRaftShutdown, hasCode } from '../raft/errors.ts';
@@ -152,6 +153,7 @@ export class BuildOutput {
   readonly #checksum = new Crc64();
   readonly #writer = new BufferedWriter((chunk) => this.#writeChunk(chunk));
   #sizeBytes = 0;
+  #syncedBytes = 0;
 
   constructor(id: string, path: string | null, main: StreamClient) {
     this.#id = id;
@@ -194,6 +196,10 @@ export class BuildOutput {
     this.#sizeBytes += chunk.length;
     if (this.#fd === null) return this.#main.write(chunk);
     writeFileSync(this.#fd, chunk);
+    if (this.#sizeBytes - this.#syncedBytes >= SYNC_STEP_BYTES) {
+      fsyncSync(this.#fd);
+      this.#syncedBytes = this.#sizeBytes;
+    }
     // Yield to the event loop, so that a cancellation can arrive.
     await setImmediate();
     this.#main.signal.throwIfAborted();

@@ -238,7 +238,7 @@ it('syncs a large snapshot in the background, and rejects close() if that sync f
     ['close', false],
   ] as const) {
     const disk = new WatchedFileSystem();
-    const init = { fileSystem: disk, logger: silentLogger, chunkBytes: 10 };
+    const init = { fileSystem: disk, logger: silentLogger, chunkBytes: 10, syncStepBytes: 1000 };
     const store = await FileSnapshotStore.open(base, 1, init);
     const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
     disk.failOn = (call) => fails && call === 'sync state.bin';

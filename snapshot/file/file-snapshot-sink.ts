@@ -16,9 +16,6 @@ import { CHUNK_BYTES, FileSnapshotReader } from './file-snapshot-reader.ts';
 import { encodeSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { StateFile, WorkerSnapshotSink, WriteStateFile } from './state-file.ts';
 
-/** The number of buffers (32 MiB in total) written between background syncs. */
-const BUFFERS_PER_SYNC = 128;
-
 /** Constructor options for {@link FileSnapshotSink}. */
 interface FileSnapshotSinkInit {
   /** The file system to write to. */
@@ -27,7 +24,7 @@ interface FileSnapshotSinkInit {
   readonly logger: Logger;
   /** The metadata, without size and checksum. */
   readonly meta: SnapshotMeta;
-  /** The open state.bin file in `temporaryDirectory`. */
+  /** The open state.bin file in `temporaryDirectory`, which syncs itself in steps. */
   readonly stateFile: WritableFile;
   /** The path for worker threads, or `null` if they cannot open the file. */
   readonly pathForWorkers: string | null;
@@ -41,24 +38,18 @@ interface FileSnapshotSinkInit {
   readonly onDurable: () => Promise<void>;
   /** Small writes are collected up to this size before they are written to the file. */
   readonly chunkBytes?: number;
-  /** The number of buffers written between background syncs. */
-  readonly buffersPerSync?: number | undefined;
 }
 
 /** Writes one snapshot into a directory. Go: `FileSnapshotSink`. */
 export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSink {
   readonly #init: FileSnapshotSinkInit;
   readonly #checksum = new Crc64();
-  readonly #buffersPerSync: number;
   #buffer: Uint8Array;
   /** The second buffer, which the disk may be writing. */
   #spare: Uint8Array;
   #bufferedBytes = 0;
   /** The in-flight write. Never rejects; errors are stored in `#failure`. */
   #writing: Promise<void> = Promise.resolve();
-  /** The in-flight background sync. Never rejects; errors are stored in `#failure`. */
-  #syncing: Promise<void> | null = null;
-  #unsyncedBuffers = 0;
   #sizeBytes = 0;
   #failure: Error | null = null;
   /** The size and checksum, if a worker thread wrote the file. */
@@ -71,15 +62,15 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   /** @internal Created by the store. */
   constructor(init: FileSnapshotSinkInit) {
     this.#init = init;
-    const { chunkBytes = CHUNK_BYTES, buffersPerSync = BUFFERS_PER_SYNC } = init;
-    this.#buffersPerSync = buffersPerSync;
+    const { chunkBytes = CHUNK_BYTES } = init;
     this.#buffer = new Uint8Array(chunkBytes);
     this.#spare = new Uint8Array(chunkBytes);
   }
 
   /**
    * Appends `chunk` to the snapshot and resolves with its length. The caller can then reuse the
-   * buffer, although the disk write may still be in progress. Go: `FileSnapshotSink.Write`.
+   * buffer, although the disk write may still be in progress. The sink syncs the file in small
+   * steps, and this call waits whenever the disk falls behind. Go: `FileSnapshotSink.Write`.
    *
    * An I/O error may surface in this call, a later one or `close()`; the snapshot must then be
    * canceled. Rejects with `ERR_SNAPSHOT_CLOSED` after `close()` or `cancel()`, and with
@@ -130,12 +121,14 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   /**
-   * Discards the partial snapshot. If removal fails, the call rejects, and the store retries before
-   * the first snapshot after a restart. Does nothing after `close()`. Go:
-   * `FileSnapshotSink.Cancel`.
+   * Discards the partial snapshot, and interrupts pending writes. If removal fails, the call
+   * rejects, and the store retries before the first snapshot after a restart. Does nothing after
+   * `close()`. Go: `FileSnapshotSink.Cancel`.
    */
   cancel(): Promise<void> {
     if (this.#outcome !== null) return this.#outcome.catch(() => {});
+    // Interrupt pending writes, which could otherwise keep the disk busy for a long time.
+    this.#failure ??= this.#closedError();
     this.#outcome = this.#enqueue(() => this.#abandon());
     return this.#outcome;
   }
@@ -192,24 +185,10 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     this.#writing = this.#init.stateFile.write(bytes).catch((thrown: unknown) => {
       this.#failure ??= asError(thrown);
     });
-    this.#syncInBackground();
     [this.#buffer, this.#spare] = [this.#spare, this.#buffer];
     this.#sizeBytes += bytes.length;
     this.#bufferedBytes = 0;
     this.#checksum.update(bytes);
-  }
-
-  /** Syncs periodically, so that the disk does not sit idle until the last byte arrives. */
-  #syncInBackground(): void {
-    this.#unsyncedBuffers += 1;
-    if (this.#unsyncedBuffers < this.#buffersPerSync || this.#syncing !== null) return;
-    this.#unsyncedBuffers = 0;
-    const synced = this.#init.stateFile.sync().catch((thrown: unknown) => {
-      this.#failure ??= asError(thrown);
-    });
-    this.#syncing = synced.then(() => {
-      this.#syncing = null;
-    });
   }
 
   /** Resolves when all writes are done; rejects if one has failed. */
@@ -263,13 +242,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     const { stateFile } = this.#init;
     try {
       await this.#flush();
-      // Wait for the background sync and check its result. The kernel reports a disk error only
-      // once, so the final sync could succeed after that one has failed.
-      await this.#syncing;
       await this.#drain();
       await stateFile.sync();
     } finally {
-      await this.#syncing;
       await stateFile.close();
     }
   }
@@ -294,7 +269,6 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
 
   async #abandon(): Promise<void> {
     await this.#writing;
-    await this.#syncing;
     // The file is about to be deleted, so ignore errors from close().
     await this.#init.stateFile.close().catch(() => {});
     await this.#removeAll();

@@ -1,4 +1,5 @@
 import { bytesEqual } from '../../internal/bytes.ts';
+import { BulkFile } from '../../internal/files/bulk-file.ts';
 import type { FileSystem, ReadableFile } from '../../internal/files/file-system.ts';
 import { ComponentLogger, type WithLogger } from '../../internal/log/component-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
@@ -51,8 +52,8 @@ export interface FileSnapshotStoreInit {
   readonly workers?: FileWorkers;
   /** The I/O chunk size in bytes. */
   readonly chunkBytes?: number;
-  /** The number of chunks written between background syncs. */
-  readonly buffersPerSync?: number;
+  /** The number of bytes written between syncs. */
+  readonly syncStepBytes?: number;
 }
 
 /**
@@ -67,7 +68,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
   readonly #path: string;
   readonly #retain: number;
   readonly #chunkBytes: number;
-  readonly #buffersPerSync: number | undefined;
+  readonly #syncStepBytes: number | undefined;
   #lastNameMs = 0;
   #lastReap: Promise<void> = Promise.resolve();
   #leftoversRemoved: Promise<void> | null = null;
@@ -80,7 +81,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
     this.#path = path;
     this.#retain = retain;
     this.#chunkBytes = init.chunkBytes ?? CHUNK_BYTES;
-    this.#buffersPerSync = init.buffersPerSync;
+    this.#syncStepBytes = init.syncStepBytes;
   }
 
   /** @internal Like `newFileSnapshotStore`, but works on any file system. */
@@ -148,7 +149,6 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
       // one.
       onDurable: () => this.reapSnapshots().catch(() => {}),
       chunkBytes: this.#chunkBytes,
-      buffersPerSync: this.#buffersPerSync,
     });
   }
 
@@ -268,7 +268,8 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
     try {
       return await this.#logOnError('failed to create state file', async () => {
         await this.#fileSystem.makeDirectory(directory);
-        return this.#fileSystem.create(this.#fileSystem.join(directory, 'state.bin'));
+        const file = await this.#fileSystem.create(this.#fileSystem.join(directory, 'state.bin'));
+        return new BulkFile(file, this.#syncStepBytes);
       });
     } catch (thrown) {
       await this.#fileSystem.remove(directory).catch(() => {});

@@ -273,7 +273,7 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
       logger: checkingLogger(disk, process, this.world.checker),
       clock: process,
       chunkBytes: Math.min(profile.chunkBytes, MAX_CHUNK_BYTES),
-      buffersPerSync: profile.buffersPerSync,
+      syncStepBytes: profile.buffersPerSync * Math.min(profile.chunkBytes, MAX_CHUNK_BYTES),
     });
   }
 
