@@ -162,11 +162,15 @@ export interface Config {
    */
   slowApplyThreshold?: number;
   /**
-   * The timeout for one store write or log read. If it expires, the disk is treated as failed: the
-   * node stops, giving up leadership, and must be restarted (raft#503). It then waits up to 10
-   * seconds for the hung write before `stopped` resolves. Closing a snapshot syncs all of its data
-   * and is allowed ten times as long. At least 5 ms. Default: ten election timeouts or 10,000,
+   * The timeout for one store write or log read, in milliseconds. If it expires, the disk is treated
+   * as failed: the node stops and must be restarted. It then waits up to 10 seconds for the hung
+   * write before `stopped` resolves. At least 5 ms. Default: 60 election timeouts or 60,000,
    * whichever is greater. No Go equivalent.
+   *
+   * Raising it does not delay failover. After ten election timeouts or 10 seconds, whichever is
+   * longer, the node logs a warning, and a leader steps down if there is another voter (raft#503).
+   * Both limits are ten times as long for creating and closing a snapshot that the node installs or
+   * restores.
    */
   diskTimeout?: number;
   /**

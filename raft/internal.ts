@@ -37,6 +37,7 @@ export { failureOf } from './failure.ts';
 export { assertNoWorkerThread, declareCapabilities } from './fsm-capabilities.ts';
 export { rejectedFuture, SettableFuture } from './future.ts';
 export {
+  type DiskStall,
   REJECTION_WINDOW_MS,
   RESTART_WINDOW_MS,
   type RejectedPeer,

@@ -102,6 +102,17 @@ export interface NodeStatus {
   /** Free bytes on the log's disk; `null` if the store does not report it. */
   readonly diskFreeBytes: number | null;
   /**
+   * A store operation that has been waiting for the disk or the Node.js thread pool; `null` if there
+   * is none. It appears after half of the wait that makes a leader step down, so after 5 seconds by
+   * default. Every node sets this field; it is optional for hand-written statuses.
+   */
+  readonly diskStall?: {
+    /** The name of the operation, such as "append". */
+    readonly operation: string;
+    /** How long the operation has waited, in milliseconds. */
+    readonly durationMs: number;
+  } | null;
+  /**
    * When the server's certificate, its CA or a CRL expires, whichever is first, in milliseconds
    * since the Unix epoch; `null` without TLS.
    */
@@ -142,6 +153,9 @@ export interface NodeStatus {
     readonly reason: 'cluster-mismatch' | 'not-a-member' | 'committed-conflict';
   }[];
 }
+
+/** A store operation that is stalled. */
+export type DiskStall = NonNullable<NodeStatus['diskStall']>;
 
 /** The sender of a rejected request. */
 export type RejectedPeer = NodeStatus['rejectedPeers'][number];

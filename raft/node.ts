@@ -468,7 +468,7 @@ export interface RaftNode {
    *
    * All background work has finished when it resolves, unless shutdown timed out after 10 seconds.
    * If a write hangs, it therefore resolves 10 seconds after `Config.diskTimeout` expires, or after
-   * 20 seconds by default.
+   * 70 seconds by default.
    */
   readonly stopped: Promise<CodedError | null>;
 }

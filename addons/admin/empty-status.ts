@@ -29,6 +29,7 @@ export const EMPTY_STATUS: NodeStatus = {
   commitLatencyMs: null,
   eventLoopDelayMs: 0,
   diskFreeBytes: null,
+  diskStall: null,
   certificateExpiryMs: null,
   certificateWarningMs: null,
   snapshotFailure: null,

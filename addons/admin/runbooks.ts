@@ -20,4 +20,5 @@ export const RUNBOOKS = Object.freeze({
   resetRefused: 'docs/operations/disaster-recovery.md#if-the-reset-is-refused',
   restoreReplicas: 'docs/operations/backup-and-restore.md#restore-replicas',
   serverMismatch: 'docs/operations/troubleshooting.md#server-id-mismatch',
+  stalledDisk: 'docs/operations/troubleshooting.md#a-disk-is-stalled',
 });

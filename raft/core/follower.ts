@@ -5,7 +5,7 @@ import type { Effects } from './effect.ts';
 import { isReplaying } from './election/campaign-guard.ts';
 import { campaign } from './election/election.ts';
 import type { Now } from './input.ts';
-import type { NodeState } from './node-state.ts';
+import { hasOtherVoter, type NodeState } from './node-state.ts';
 import { setLeader } from './role.ts';
 import { randomTimeoutMs } from './timers.ts';
 
@@ -50,6 +50,9 @@ export function reasonNotToCampaign(node: NodeState): string | null {
   if (latestIndex === 0) return 'no known peers, aborting election';
   if (isReplaying(node)) {
     return 'still catching up after joining with an empty log, aborting election';
+  }
+  if (node.isDiskStalled && hasOtherVoter(node)) {
+    return 'disk operations are stalled, aborting election';
   }
   if (hasVote(latest, node.self.id)) return null;
   // A restart may lose the commit index, but the guard still covers a removal that was replayed.

@@ -131,6 +131,7 @@ export type MainInput =
   | { readonly kind: 'commitAdvanced'; readonly leadership: Leadership }
   | { readonly kind: 'announceFormerMembers'; readonly leadership: Leadership }
   | { readonly kind: 'resign'; readonly leadership: Leadership }
+  | { readonly kind: 'diskState'; readonly isStalled: boolean }
   | { readonly kind: 'newerTerm'; readonly leadership: Leadership; readonly term: number }
   | { readonly kind: 'snapshotReceived'; readonly error: Error | null }
   | { readonly kind: 'restore'; readonly meta: RestoredMeta; readonly requestID: RequestID }
@@ -173,8 +174,8 @@ export type PeerInput =
       readonly restoreID: RequestID;
       readonly requestID: RequestID;
     }
-  /** A store operation has been queued for the thread pool for longer than the disk timeout. */
-  | { readonly kind: 'storesBlocked'; readonly leadership: Leadership }
+  /** One of the leader's store operations is stalled on the disk or the thread pool. */
+  | { readonly kind: 'diskStalled'; readonly leadership: Leadership }
   | ({ readonly kind: 'appendSent'; readonly epoch: number; readonly count: number } & WithPeer)
   | ({ readonly kind: 'senderReady'; readonly epoch: number } & WithPeer)
   | ({ readonly kind: 'entriesUnavailable'; readonly epoch: number } & WithPeer)

@@ -20,7 +20,7 @@ import {
 import { onLeaseTimeout, shortenRestoreGrace } from './election/lease.ts';
 import { onRequestPreVote } from './election/pre-vote.ts';
 import { onRequestVote } from './election/request-vote.ts';
-import { onReadFailed, onResign, onStoresBlocked } from './election/resign.ts';
+import { onDiskStalled, onReadFailed, onResign } from './election/resign.ts';
 import { onTimeoutNow } from './election/timeout-now.ts';
 import { onHeartbeatTimeout } from './follower.ts';
 import type { Handler, InputOf, PeerHandler } from './handler.ts';
@@ -111,6 +111,9 @@ const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
   announceFormerMembers,
   newerTerm: onNewerTerm,
   resign: onResign,
+  diskState: (node, { isStalled }) => {
+    node.isDiskStalled = isStalled;
+  },
   snapshotReceived: onSnapshotReceived,
   restore: onRestore,
   restoreWritten: onRestoreWritten,
@@ -240,7 +243,7 @@ const peerHandlers: { readonly [K in PeerInput['kind']]: PeerHandler<K> } = {
   },
   leaseTimer: onLeaseTimeout,
   verifyRestore: onVerifyRestore,
-  storesBlocked: onStoresBlocked,
+  diskStalled: onDiskStalled,
   appendSent: onAppendSent,
   senderReady: onSenderReady,
   entriesUnavailable: onEntriesUnavailable,

@@ -46,6 +46,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     commitLatencyMs: leadership === null ? null : delays.commitMs.value,
     eventLoopDelayMs: delays.eventLoopDelayMs(),
     diskFreeBytes: dependencies.logs.diskReport?.freeBytes() ?? null,
+    diskStall: runner.watchdog.stall,
     certificateExpiryMs: dependencies.trans.certificateExpiry?.getTime() ?? null,
     certificateWarningMs: dependencies.trans.certificateWarning?.getTime() ?? null,
     snapshotFailure: runner.snapshots.failure,

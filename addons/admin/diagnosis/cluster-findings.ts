@@ -5,6 +5,7 @@ import {
   byNewestLog,
   type ClusterView,
   isQuorumRuledOut,
+  isQuorumStalled,
   isUnobserved,
   type ServerView,
   splitBrainMembers,
@@ -208,6 +209,8 @@ function formerLeaders({ servers, reference }: ClusterView): Finding[] {
 export function clusterFindings(cluster: ClusterView): Finding[] {
   const { reference, leader, counts } = cluster;
   if (reference === null) return [noStatus(cluster)];
+  // The findings about the stalled disks explain why no election can finish.
+  if (leader === null && isQuorumStalled(cluster)) return [];
   const isUnknown = leader === null && !isQuorumRuledOut(cluster);
   if (counts.working === 0 && !reference.hasData) {
     return [isUnknown && counts.voters > 1 ? quorumUnknown(cluster) : notBootstrapped(cluster)];

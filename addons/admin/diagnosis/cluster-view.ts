@@ -163,7 +163,8 @@ function conditionOf(
   if (status.role === 'Shutdown') return 'down';
   if (!status.hasData) return 'empty';
   if (status.role === WAITING) return 'starting';
-  return isPartitioned ? 'partitioned' : 'running';
+  // A server cannot respond to a new leader until it has stored that leader's term.
+  return isPartitioned && !status.diskStall ? 'partitioned' : 'running';
 }
 
 function hasDiverged(
@@ -239,6 +240,14 @@ function serversOf(
     .filter((one) => !isDisklessWorker(one))
     .map((one) => serverView(one, identity, reference))
     .filter(({ isMember, condition }) => isMember || condition !== 'address-taken');
+}
+
+/** True if enough voters are running for a quorum, but only with some whose disks are stalled. */
+export function isQuorumStalled({ servers, counts }: ClusterView): boolean {
+  const stalled = servers.filter((one) => one.isVoter && one.isWorking && one.status?.diskStall);
+  const unobserved = servers.filter((one) => one.isVoter && !one.isWorking && isUnobserved(one));
+  const working = counts.working + unobserved.length - stalled.length;
+  return toleranceOf(counts) >= 0 && toleranceOf({ voters: counts.voters, working }) < 0;
 }
 
 /** Determines the leader and each server's condition in the queried server's cluster. */

@@ -39,6 +39,7 @@ const adviceOf = (changes: StatusOverrides, members = MEMBERS): string =>
     .findings.flatMap(({ advice }) => advice.map(adviceText))
     .join('\n');
 
+const STALLED = { diskStall: { operation: 'append', durationMs: 12_000 } };
 const FAILED = { ...remote('EIO'), count: 1 };
 const FOREIGN_LEADER = { id: 'x', clusterID: 'other', role: 'Leader', leader: 'x', term: 9 };
 const UNRELATED_LEADER = { ...FOREIGN_LEADER, clusterName: 'search' };
@@ -79,6 +80,16 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     'AT RISK apply-failed:c',
   ],
   'low disk space': [{ b: { diskFreeBytes: 1e8 } }, 'AT RISK disk-low:b'],
+  'a leader with a stalled disk': [{ a: STALLED }, 'AT RISK disk-stalled:a'],
+  'a stalled disk that keeps a follower from responding': [
+    { a: lost('i/o timeout'), c: { ...STALLED, ...LEADERLESS } },
+    'AT RISK disk-stalled:c',
+    { a: lags(false, 'c') },
+  ],
+  'stalled disks everywhere': [
+    { all: STALLED, a: LEADERLESS },
+    'DOWN disk-stalled:a disk-stalled:b disk-stalled:c',
+  ],
   'a slow apply': [{ b: { applyMs: 300, fsmIndex: LAST - 9 } }, 'AT RISK apply-slow:b'],
   'an apply that hangs': [{ a: { applyLagMs: 1e4, fsmIndex: 1 } }, 'AT RISK apply-slow:a'],
   'an apply that hangs everywhere': [

@@ -37,6 +37,7 @@ function roleOf({ leader, reference }: ProgressView, server: CheckedServer): str
   if (reference === null) return '?';
   if (server === leader) return 'leader';
   if (!server.isMember) return 'NON-MEMBER';
+  if (server.status?.diskStall) return 'STALLED';
   if (leader === null) return server.status?.leader === '' ? 'WAITING' : '?';
   if (server.status?.role === 'Leader') return 'DEPOSED';
   return server.isVoter ? 'follower' : 'nonvoter';

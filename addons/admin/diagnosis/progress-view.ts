@@ -1,5 +1,10 @@
 import type { NodeStatus, ServerID } from '../../../index.ts';
-import { type ClusterView, isQuorumRuledOut, type ServerView } from './cluster-view.ts';
+import {
+  type ClusterView,
+  isQuorumRuledOut,
+  isQuorumStalled,
+  type ServerView,
+} from './cluster-view.ts';
 import { type HealthCheck, PROGRESS_WINDOW_MS } from './health-check.ts';
 import { toleranceOf } from './summary.ts';
 
@@ -161,6 +166,7 @@ function assessWrites(
   servers: CheckedServer[],
 ): WriteAvailability {
   const { leader } = cluster;
+  if (leader === null && isQuorumStalled(cluster)) return 'not-committed';
   if (leader === null) return isQuorumRuledOut(cluster) ? 'rejected' : 'unknown';
   if (leader.status?.isBootstrapping) return 'rejected';
   if (areResultsStalled(cluster, leader)) return 'not-applied';
@@ -192,7 +198,8 @@ export function buildProgressView(cluster: ClusterView, healthChecks: HealthChec
     const pace = paceOf(cluster, healthChecks, server);
     const brokenLinks = broken.get(server.id) ?? [];
     const isUnchecked = server.condition === 'running' && healthCheck === null;
-    const hasFault = pace === 'behind' || brokenLinks.length > 0 || isApplyStalled(server.status);
+    const isStalled = isApplyStalled(server.status) || Boolean(server.status?.diskStall);
+    const hasFault = pace === 'behind' || brokenLinks.length > 0 || isStalled;
     const isReliable = server.isWorking && !isUnchecked && !hasFault;
     const checked = { ...server, healthCheck, pace, brokenLinks, isReliable };
     return { ...checked, isServing: checkServing(cluster, healthChecks, checked) };

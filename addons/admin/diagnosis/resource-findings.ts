@@ -1,7 +1,8 @@
 import type { NodeStatus } from '../../../index.ts';
 import { humanizeBytes, humanizeDuration } from '../../../internal/text.ts';
 import { RESTART_WINDOW_MS } from '../../../raft/internal.ts';
-import { ASIDE_ADVICE, cliInvocation, procedure } from './advice.ts';
+import { RUNBOOKS } from '../runbooks.ts';
+import { ASIDE_ADVICE, cliInvocation, procedure, step } from './advice.ts';
 import type { Problem } from './diagnosis-types.ts';
 import { failureText } from './failure-finding.ts';
 import { type CheckedServer, isApplyStalled } from './progress-view.ts';
@@ -89,6 +90,23 @@ export function failedSnapshotWorker({ id, snapshotWorkerFailure }: NodeStatus):
   return { code: 'snapshot-worker-failed', cause, advice: [] };
 }
 
+function stalledDisk({ id, diskStall }: NodeStatus): Problem | null {
+  if (!diskStall) return null;
+  const { operation, durationMs } = diskStall;
+  return {
+    code: 'disk-stalled',
+    cause: `${id} has waited ${humanizeDuration(durationMs)} for a disk operation (${operation}).`,
+    advice: [
+      step(
+        `check the disk of ${id}, and read its log. If the stall is short, ${id} recovers without ` +
+          `a restart. See ${RUNBOOKS.stalledDisk}`,
+        ['inspect'],
+        [id],
+      ),
+    ],
+  };
+}
+
 function lowDisk({ id, diskFreeBytes }: NodeStatus, fullInMs: number | null): Problem | null {
   const isFilling = fullInMs !== null;
   if (diskFreeBytes === null || !(isFilling || diskFreeBytes < LIMITS.diskFreeBytes)) return null;
@@ -140,6 +158,7 @@ export function resourceProblems(
 ): (Problem | null)[] {
   return [
     crashLoop(status),
+    stalledDisk(status),
     slowApply(status),
     lowDisk(status, healthCheck?.diskFullInMs ?? null),
     failingSnapshots(status, address),

@@ -257,8 +257,10 @@ export function serverFindings(cluster: ProgressView, server: CheckedServer): Fi
     ? divergence(cluster, server)
     : availabilityProblem(cluster, server);
   const isRunning = status !== null && condition !== 'down';
+  // A stalled disk explains any lag or failed call, whose advice would point to the network.
+  const progress = status?.diskStall ? [] : progressProblems(cluster, server);
   return toFindings(server, [
-    ...(outage === null ? progressProblems(cluster, server) : [outage]),
+    ...(outage === null ? progress : [outage]),
     ...(isRunning ? resourceProblems(server, status, cluster.timeMs) : []),
   ]);
 }

@@ -14,7 +14,7 @@ import {
   oneOf,
   orNull,
 } from '../../../internal/validators.ts';
-import type { RejectedPeer } from '../../../raft/internal.ts';
+import type { DiskStall, RejectedPeer } from '../../../raft/internal.ts';
 import { EMPTY_STATUS } from '../empty-status.ts';
 import { readNothing, readPrintable } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, createHandler, type Handler } from './request.ts';
@@ -78,6 +78,9 @@ const readStatus = objectOf<NodeStatus>(
     commitLatencyMs: orNull(assertFiniteNumber),
     eventLoopDelayMs: assertFiniteNumber,
     diskFreeBytes: orNull(assertFiniteNumber),
+    diskStall: orNull(
+      objectOf<DiskStall>({ operation: readPrintable, durationMs: assertFiniteNumber }),
+    ),
     certificateExpiryMs: orNull(assertFiniteNumber),
     certificateWarningMs: orNull(assertFiniteNumber),
     snapshotFailure: orNull(objectOf<SnapshotFailure>({ ...REASON, count: assertFiniteNumber })),

@@ -45,7 +45,7 @@ const scenarios: Scenarios = {
 
   'rejects a node that keeps running on a hung disk': breaks('hung-disk-is-fatal', (fixture) => {
     fixture.hang('b');
-    fixture.nowMs = 12_000;
+    fixture.nowMs = 62_000;
     fixture.step('b');
   }),
 };

@@ -24,10 +24,10 @@ export const onResign: Handler<'resign'> = (node, { leadership }, now, out) => {
   if (node.leadership === leadership) becomeFollower(node, now, out);
 };
 
-/** Steps down when the leader's stores are blocked, unless there is no other voter. */
-export const onStoresBlocked: PeerHandler<'storesBlocked'> = (node, { leadership }, out) => {
+/** Steps down when the leader's disk is stalled, unless there is no other voter. */
+export const onDiskStalled: PeerHandler<'diskStalled'> = (node, { leadership }, out) => {
   if (!hasOtherVoter(node)) return;
-  node.logger.warn({}, 'store operations are blocked on the thread pool, stepping down');
+  node.logger.warn({}, 'disk operations are stalled, stepping down');
   resign({ kind: 'resign', leadership }, out);
 };
 

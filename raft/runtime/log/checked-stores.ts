@@ -1,7 +1,8 @@
 import { requireSync } from '../../../internal/callbacks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
-import type { Clock } from '../../../internal/time/clock.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
 import { invalidStoreResult, isIndex } from '../../arguments.ts';
+import { type Config, clockOf } from '../../config.ts';
 import {
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
@@ -19,6 +20,8 @@ import {
   type RangeReadingLogStore,
   type TailReplacingLogStore,
 } from '../../ports/log.ts';
+import { diskTimeoutMs, stallTimeoutMs } from '../shared/node-limits.ts';
+import { logStall } from './disk-stalls.ts';
 import { storeTimeoutError, Watchdog } from './watchdog.ts';
 
 function isEntry(result: unknown, index: number): boolean {
@@ -120,16 +123,28 @@ export class CheckedLogs implements LogStore, MonotonicLogStore {
   }
 }
 
-/** Rejects if a store call does not settle within the timeout. */
+/** Warns if a store call stalls, and rejects if it does not settle within the disk timeout. */
 function withCallTimeout(
   call: string,
-  clock: Clock,
-  timeoutMs: number,
+  config: Config,
+  logger: Logger,
   result: PromiseLike<unknown>,
 ) {
   return new Promise((resolve, reject) => {
-    const watchdog = new Watchdog(clock, timeoutMs, (_, ageMs) =>
-      reject(storeTimeoutError(call, ageMs)),
+    const watchdog = new Watchdog(
+      clockOf(config),
+      diskTimeoutMs(config),
+      (_, ageMs) => reject(storeTimeoutError(call, ageMs)),
+      {
+        thresholdMs: stallTimeoutMs(config),
+        onStalled(operation) {
+          try {
+            logStall(logger, operation);
+          } catch (error) {
+            reject(error);
+          }
+        },
+      },
     );
     watchdog.begin(call);
     Promise.resolve(result)
@@ -142,7 +157,7 @@ function withCallTimeout(
  * Adds a timeout (`ERR_STORE_TIMEOUT`) to store calls during startup, before the node's watchdog
  * runs. `open` is exempt because it reads the whole snapshot.
  */
-export function withStoreTimeout<S extends object>(store: S, clock: Clock, timeoutMs: number): S {
+export function withStoreTimeout<S extends object>(store: S, config: Config, logger: Logger): S {
   // The target inherits from the store: a proxy cannot replace the methods of a frozen target.
   return new Proxy<S>(Object.create(store), {
     get: (_, name) => {
@@ -151,7 +166,7 @@ export function withStoreTimeout<S extends object>(store: S, clock: Clock, timeo
       return (...args: unknown[]): unknown => {
         const result: unknown = Reflect.apply(method, store, args);
         if (!isPromiseLike(result) || name === 'open') return result;
-        return withCallTimeout(`${String(name)}()`, clock, timeoutMs, result);
+        return withCallTimeout(`${String(name)}()`, config, logger, result);
       };
     },
   });

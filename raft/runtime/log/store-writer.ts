@@ -1,12 +1,10 @@
 import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
-import { formatDuration } from '../../../internal/time/duration.ts';
 import type { ServerID } from '../../configuration.ts';
 import { combineAppends } from '../../core/effect.ts';
 import type { ClusterID, Vote } from '../../core/state-parts.ts';
 import { FORMER_MEMBERS, type FormerMember } from '../../core/validate/former-members.ts';
-import { asError } from '../../errors.ts';
 import { storeError } from '../../failure.ts';
 import { isTailReplacing, type Log, type MaybePromise } from '../../ports/log.ts';
 import {
@@ -25,6 +23,7 @@ import {
 } from '../../ports/stable.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { diskTimeoutMs } from '../shared/node-limits.ts';
+import { newStallListener } from './disk-stalls.ts';
 import { sizeOf } from './entries.ts';
 import { storeTimeoutError, Watchdog, type WatchedOperation } from './watchdog.ts';
 
@@ -75,7 +74,7 @@ export class StoreWriter {
           this.#watched === watched ? this.#active : null,
         );
       },
-      ({ what }, waitedMs) => reportSaturatedPool(context, what, waitedMs),
+      newStallListener(context),
     );
     this.#durableIndex = node.terms.lastIndex;
     this.#durableTerm = node.currentTerm;
@@ -355,19 +354,4 @@ export class StoreWriter {
     job?.done.reject(error);
     this.#context.fail(error);
   }
-}
-
-/** Warns that a store call is waiting for the thread pool, and lets a leader step down. */
-function reportSaturatedPool(context: NodeContext, call: string, waitedMs: number): void {
-  const { logger, leadership } = context.node;
-  try {
-    logger.warn(
-      { call, time: formatDuration(waitedMs) },
-      'the Node.js thread pool is saturated, delaying store I/O: ' +
-        'raise UV_THREADPOOL_SIZE, or run fewer concurrent crypto, zlib and fs calls',
-    );
-  } catch (error) {
-    context.fail(asError(error));
-  }
-  if (leadership !== null) context.stepPeer({ kind: 'storesBlocked', leadership });
 }

@@ -158,9 +158,7 @@ describe('Watchdog with a saturated thread pool', () => {
     const { nodes, time, leader, raft, others } = await startWithSaturatedPool(3);
     raft.apply(utf8('x'));
     await time.until(() => !leader.isLeader, 'it steps down', 1.5 * TIMEOUT_MS);
-    expect(leader.lines.join()).toMatch(
-      'store operations are blocked on the thread pool, stepping down',
-    );
+    expect(leader.lines.join()).toMatch('disk operations are stalled, stepping down');
     await time.result((await nodes.leader(others)).raft.apply(utf8('y')));
     await time.until(() => leader.applied.includes('y'), 'it catches up');
     expect(raft.fatal).toBeNull();

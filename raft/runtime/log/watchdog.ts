@@ -1,11 +1,12 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
+import type { DiskStall } from '../../node-status.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 
 /** A timer this late means the process was suspended. */
-const STALL_MS = 100;
-/** Timer ticks per timeout period, to detect a suspension at any point in it. */
+const SUSPENSION_MS = 100;
+/** Timer ticks before the first deadline, to detect a suspension at any point until then. */
 const TICKS = 10;
 /** Timeout multiplier for snapshots, since a store may sync many gigabytes in one call. */
 const SNAPSHOT_TIMEOUT_FACTOR = 10;
@@ -15,9 +16,26 @@ export interface WatchedOperation {
   /** A description, for the error when it times out. */
   readonly what: string;
   readonly timeoutMs: number;
+  /** The wait after which the operation counts as stalled. */
+  readonly stallMs: number;
+  /** The start of the timeout, moved forward by any time that does not count toward it. */
   sinceMs: number;
-  /** Time spent waiting for the thread pool since the last saturation report. */
+  /** Time spent waiting for the disk or the thread pool, as of the latest tick. */
+  waitedMs: number;
+  /** Time spent waiting for the thread pool. */
   queuedMs: number;
+  /** The value of `waitedMs` when the stall was last reported; 0 if it has not been. */
+  reportedMs: number;
+}
+
+/** Learns about operations that are stalled, but have not timed out. */
+export interface StallListener {
+  /** The wait that counts as a stall. The timeout is used instead if it is shorter. */
+  readonly thresholdMs: number;
+  /** Called each time an operation has waited that long for the disk or the thread pool. */
+  onStalled(operation: WatchedOperation): void;
+  /** Called when no operation is stalled anymore. */
+  onResumed?(): void;
 }
 
 type Report = (watched: WatchedOperation, ms: number) => void;
@@ -26,13 +44,15 @@ type Report = (watched: WatchedOperation, ms: number) => void;
  * Detects operations that exceed their timeout. All operations share one timer, so the overhead is
  * minimal. Time spent with the process suspended is excluded, because no result could be delivered
  * (invariant 13: allow for process pauses). So is time spent waiting for the thread pool, because
- * the operation could not reach the disk.
+ * the operation could not reach the disk. That time does count toward a stall.
  */
 export class Watchdog {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #onExpired: Report;
-  readonly #onPoolFull: Report;
+  readonly #listener: StallListener | undefined;
+  readonly #stallMs: number;
+  readonly #tickMs: number;
   readonly #pending = new Set<WatchedOperation>();
   readonly #timer: DeadlineTimer;
   /**
@@ -42,39 +62,60 @@ export class Watchdog {
   #countedMs: number | null = null;
   #closed = false;
 
-  /** @param onPoolFull called each time an operation has waited a full timeout for the pool */
-  constructor(clock: Clock, timeoutMs: number, onExpired: Report, onPoolFull: Report = () => {}) {
+  constructor(clock: Clock, timeoutMs: number, onExpired: Report, listener?: StallListener) {
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
     this.#onExpired = onExpired;
-    this.#onPoolFull = onPoolFull;
+    this.#listener = listener;
+    this.#stallMs = Math.min(listener?.thresholdMs ?? timeoutMs, timeoutMs);
+    this.#tickMs = this.#stallMs / TICKS;
     this.#timer = new DeadlineTimer(clock, (lateMs) => {
-      if (lateMs >= STALL_MS) this.#extendDeadlines(lateMs);
+      if (lateMs >= SUSPENSION_MS) this.#extendDeadlines(lateMs);
       else this.#checkDeadlines();
     });
   }
 
-  begin(what: string, timeoutMs = this.#timeoutMs): WatchedOperation {
-    const watched = { what, timeoutMs, sinceMs: this.#clock.monotonicMs(), queuedMs: 0 };
+  /** See `NodeStatus.diskStall`. It appears early, so that it precedes the loss of a leader. */
+  get stall(): DiskStall | null {
+    for (const { what, waitedMs, stallMs } of this.#pending) {
+      if (waitedMs >= stallMs / 2) return { operation: what, durationMs: Math.round(waitedMs) };
+    }
+    return null;
+  }
+
+  /** @param factor multiplies the operation's timeout and its stall threshold */
+  begin(what: string, factor = 1): WatchedOperation {
+    const watched = {
+      what,
+      timeoutMs: factor * this.#timeoutMs,
+      stallMs: factor * this.#stallMs,
+      sinceMs: this.#clock.monotonicMs(),
+      waitedMs: 0,
+      queuedMs: 0,
+      reportedMs: 0,
+    };
     this.#pending.add(watched);
     // If other operations are pending, the timer is already set and must not be postponed.
-    if (this.#pending.size === 1 && !this.#closed) this.#arm(timeoutMs);
+    if (this.#pending.size === 1 && !this.#closed) this.#timer.set(this.#tickMs);
     return watched;
   }
 
   /** Restarts the timeout of an operation that has made progress. */
   progress(watched: WatchedOperation): void {
     watched.sinceMs = this.#clock.monotonicMs();
+    watched.waitedMs = 0;
     watched.queuedMs = 0;
+    this.#clearStall(watched);
   }
 
   end(watched: WatchedOperation): void {
     this.#pending.delete(watched);
+    this.#clearStall(watched);
   }
 
   /** Watches one step of writing a snapshot, which may have to sync all earlier data. */
   async watchSnapshotStep<T>(what: string, step: MaybePromise<T>): Promise<T> {
-    const watched = this.begin(what, SNAPSHOT_TIMEOUT_FACTOR * this.#timeoutMs);
+    const watched = this.begin(what, SNAPSHOT_TIMEOUT_FACTOR);
     try {
       return await step;
     } finally {
@@ -89,8 +130,11 @@ export class Watchdog {
     this.#pending.clear();
   }
 
-  #arm(delayMs: number): void {
-    this.#timer.set(Math.min(delayMs, this.#timeoutMs / TICKS));
+  #clearStall(watched: WatchedOperation): void {
+    if (watched.reportedMs === 0 || this.#closed) return;
+    watched.reportedMs = 0;
+    if ([...this.#pending].some(({ reportedMs }) => reportedMs > 0)) return;
+    this.#listener?.onResumed?.();
   }
 
   /** Extends all deadlines after a process suspension, since results may be waiting. */
@@ -99,7 +143,7 @@ export class Watchdog {
     for (const watched of this.#pending) {
       watched.sinceMs = Math.min(nowMs, watched.sinceMs + lateMs);
     }
-    this.#arm(this.#timeoutMs);
+    this.#timer.set(this.#tickMs);
   }
 
   /**
@@ -113,7 +157,7 @@ export class Watchdog {
     this.#clock.afterThreadPool(() => {
       this.#countPoolWait();
       this.#countedMs = null;
-      if (this.#clock.monotonicMs() - startMs >= STALL_MS) this.#probePool();
+      if (this.#clock.monotonicMs() - startMs >= SUSPENSION_MS) this.#probePool();
     });
   }
 
@@ -123,15 +167,12 @@ export class Watchdog {
     const nowMs = this.#clock.monotonicMs();
     // Count at most about one tick. This runs at every tick, so a longer gap means that the process
     // was suspended.
-    const waitedMs = Math.min(nowMs - this.#countedMs, this.#timeoutMs / TICKS + STALL_MS);
+    const waitedMs = Math.min(nowMs - this.#countedMs, this.#tickMs + SUSPENSION_MS);
     this.#countedMs = nowMs;
     for (const watched of this.#pending) {
       const ms = Math.min(waitedMs, nowMs - watched.sinceMs);
       watched.sinceMs += ms;
       watched.queuedMs += ms;
-      if (watched.queuedMs < watched.timeoutMs) continue;
-      this.#onPoolFull(watched, watched.queuedMs);
-      watched.queuedMs = 0;
     }
   }
 
@@ -143,11 +184,15 @@ export class Watchdog {
       const ageMs = nowMs - watched.sinceMs;
       if (ageMs >= watched.timeoutMs) return this.#onExpired(watched, ageMs);
       nextMs = Math.min(nextMs, watched.timeoutMs - ageMs);
+      watched.waitedMs = ageMs + watched.queuedMs;
+      if (watched.waitedMs - watched.reportedMs < watched.stallMs) continue;
+      watched.reportedMs = watched.waitedMs;
+      this.#listener?.onStalled(watched);
     }
     if (this.#pending.size === 0) return;
     // Do not probe in the last tick: each probe takes time and would keep postponing the deadline.
-    if (nextMs > this.#timeoutMs / TICKS) this.#probePool();
-    this.#arm(nextMs);
+    if (nextMs > this.#tickMs) this.#probePool();
+    this.#timer.set(Math.min(nextMs, this.#tickMs));
   }
 }
 

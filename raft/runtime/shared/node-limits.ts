@@ -91,16 +91,18 @@ export const NODE_LIMITS: NodeLimits = Object.freeze({
   fsmBatchBytes: 4 * MIB,
 });
 
-/** Disks and snapshot streams time out after this many election timeouts, but at least 10 s. */
+/** Disks and snapshot streams are stalled after this many election timeouts, or 10 s if longer. */
 const STALL_ELECTION_TIMEOUTS = 10;
 const MIN_STALL_TIMEOUT_MS = 10_000;
+/** The default disk timeout, in stall timeouts. It outlasts a volume snapshot's freeze. */
+const DISK_STALL_TIMEOUTS = 6;
 
-/** How long a snapshot transfer may stall before it is aborted. */
+/** The stall after which a snapshot transfer is aborted, or a leader's disk makes it step down. */
 export function stallTimeoutMs(config: Config): number {
   return Math.max(MIN_STALL_TIMEOUT_MS, STALL_ELECTION_TIMEOUTS * config.electionTimeout);
 }
 
 /** How long a write may take before the disk counts as failed. */
 export function diskTimeoutMs(config: Config): number {
-  return config.diskTimeout ?? stallTimeoutMs(config);
+  return config.diskTimeout ?? DISK_STALL_TIMEOUTS * stallTimeoutMs(config);
 }

@@ -8,7 +8,6 @@ import { supportsPreVote } from '../../ports/transport.ts';
 import { CheckedLogs, withStoreTimeout } from '../log/checked-stores.ts';
 import { startTelemetry, type Telemetry } from '../metrics/telemetry.ts';
 import { coreConfigOf, type NodeDependencies, selfOf } from '../shared/node-dependencies.ts';
-import { diskTimeoutMs } from '../shared/node-limits.ts';
 import { DurableState } from '../snapshot/durable-state.ts';
 import { readRecoveredState } from './recovery.ts';
 
@@ -42,8 +41,7 @@ export async function loadNode(dependencies: NodeDependencies): Promise<LoadedNo
   }
   const telemetry = startTelemetry(dependencies);
   const clock = clockOf(config);
-  const withTimeout = <S extends object>(store: S): S =>
-    withStoreTimeout(store, clock, diskTimeoutMs(config));
+  const withTimeout = <S extends object>(store: S): S => withStoreTimeout(store, config, logger);
   const durable = DurableState.of(dependencies.fsm, capabilities.databases, clock, logger);
   const initial = await readRecoveredState({
     ...dependencies,

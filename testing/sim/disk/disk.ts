@@ -1,7 +1,7 @@
 import { newDeferred } from '../../../internal/deferred.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { SegmentEnd } from '../../../store/stable-keys.ts';
-import { SLOW_WRITE_MS } from '../world/delays.ts';
+import { DISK_TIMEOUT_MS, SLOW_WRITE_MS } from '../world/delays.ts';
 import type { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { DiskImage, type DiskWatcher, type DiskWrite, type SnapshotOnDisk } from './disk-image.ts';
 import { FileFaults } from './file-faults.ts';
@@ -90,6 +90,7 @@ export class SimDisk {
   #poisoned = false;
   #hangingSinceMs: number | null = null;
   #stalledUntilMs = 0;
+  #frozenUntilMs = 0;
   #failed = false;
   #wasRolledBack = false;
   #epoch = 0;
@@ -171,6 +172,15 @@ export class SimDisk {
     this.#fault = fault;
   }
 
+  /**
+   * Delays every write and sync that starts within `durationMs` until that time has passed, as
+   * `fsfreeze` does. Restarting the process does not help.
+   */
+  freeze(durationMs: number): void {
+    this.#frozenUntilMs = this.#scheduler.nowMs + durationMs;
+    if (durationMs >= DISK_TIMEOUT_MS) this.#failed = true;
+  }
+
   /** The number of crashes so far, which identifies the current incarnation. */
   get epoch(): number {
     return this.#epoch;
@@ -199,7 +209,7 @@ export class SimDisk {
 
   /** Returns a random latency for an unsynced file operation, in milliseconds. */
   nextChangeMs(): number {
-    return this.random.next() * this.#speed.minSyncMs;
+    return this.#untilThawedMs() + this.random.next() * this.#speed.minSyncMs;
   }
 
   /** Returns a random prefix length from 0 to `length`, inclusive. */
@@ -385,6 +395,10 @@ export class SimDisk {
 
   #syncMs(): number {
     const { minSyncMs, maxSyncMs } = this.#speed;
-    return minSyncMs + this.random.next() * (maxSyncMs - minSyncMs);
+    return this.#untilThawedMs() + minSyncMs + this.random.next() * (maxSyncMs - minSyncMs);
+  }
+
+  #untilThawedMs(): number {
+    return Math.max(this.#frozenUntilMs - this.#scheduler.nowMs, 0);
   }
 }

@@ -8,3 +8,5 @@ export const MAX_LATENCY_MS = MAX_DELAY_MS + MAX_STALL_MS;
 export const SLOW_WRITE_MS = 2_000;
 /** The maximum duration of a fault, such as a process pause. */
 export const MAX_FAULT_MS = 600;
+/** The simulated nodes' `Config.diskTimeout`, which is the default. */
+export const DISK_TIMEOUT_MS = 60_000;

@@ -320,3 +320,25 @@ export const DISTANT_SERVERS: Partial<Profile> = {
   leaseTimeoutMs: 100,
   commitTimeoutMs: 10,
 };
+
+/** Clusters for `stallDisks`. Long timeouts and a light load keep a run of a minute cheap. */
+export const DISK_STALLS: Partial<Profile> = {
+  nodes: 3,
+  spares: 0,
+  neighbors: 0,
+  memberChanges: false,
+  userRestores: false,
+  oldNodes: false,
+  mixedConfigs: false,
+  heartbeatTimeoutMs: 1000,
+  electionTimeoutMs: 1000,
+  leaseTimeoutMs: 500,
+  commitTimeoutMs: 500,
+  rpcTimeoutMs: 10_000,
+  snapshotIntervalMs: 5000,
+  trailingLogs: 50,
+  limits: NODE_LIMITS,
+  workEveryMs: 1e9,
+  proposalsPerSecond: 5,
+  diskSpeed: { minSyncMs: 0.2, maxSyncMs: 3 },
+};

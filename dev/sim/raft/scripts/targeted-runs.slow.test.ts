@@ -9,6 +9,8 @@ import {
   distantServers,
   interruptedRestore,
   retriedRestores,
+  STALLS,
+  stalledDisks,
   unannouncedRestore,
   uncheckedJoins,
   varied,
@@ -36,6 +38,11 @@ it.each([
     expect(result.violation, describeFailure(result)).toBeNull();
     expect(result.committed).toBeGreaterThan(1);
   }
+});
+
+it.each(STALLS)('recovers when the disk of $target stalls for $durationMs ms', async (stall) => {
+  const result = await runSimulation({ ...stalledDisks(stall), seed: SEED });
+  expect(result.violation, describeFailure(result)).toBeNull();
 });
 
 // Each script is still waiting for its cue when the shortened fault phase ends.

@@ -18,6 +18,13 @@ import {
   WIPE_RUN_MS,
   wipeInitialVoter,
 } from './disk-rollbacks.ts';
+import {
+  STALL_DURATIONS_MS,
+  STALL_TARGETS,
+  type Stall,
+  stallDisks,
+  stallRunMs,
+} from './disk-stalls.ts';
 import { leadFromAfar } from './latency.ts';
 import { joinTogether, joinUnchecked, orphanChanges, promoteAfterLoss } from './membership.ts';
 import {
@@ -59,6 +66,7 @@ import {
   CONTINUOUS_SNAPSHOTS,
   DELAYED_RESPONSES,
   DISK_ROLLBACKS,
+  DISK_STALLS,
   DISTANT_SERVERS,
   FAILING_RESTORES,
   GROWN_FROM_ONE,
@@ -244,6 +252,21 @@ export const retriedRestores: TargetedRun = {
   script: retryBlockingRestores,
 };
 
+/** Every combination of a stall's target and duration. */
+export const STALLS: readonly Stall[] = STALL_TARGETS.flatMap((target) =>
+  STALL_DURATIONS_MS.map((durationMs) => ({ target, durationMs })),
+);
+
+/** A storage stall on a healthy network. */
+export function stalledDisks(stall: Stall): TargetedRun {
+  return {
+    durationMs: stallRunMs(stall),
+    faults: [],
+    profile: DISK_STALLS,
+    script: (cluster, random) => stallDisks(cluster, random, stall),
+  };
+}
+
 /** Returns a run with some of its profile replaced. */
 export function varied(run: TargetedRun, profile: Partial<Profile>): TargetedRun {
   return { ...run, profile: { ...run.profile, ...profile } };
@@ -308,6 +331,7 @@ const weightedRuns: readonly (readonly [number, TargetedRun])[] = [
   [1, retriedRestores],
   [1, varied(retriedRestores, { readableSinks: false })],
   [1, varied(retriedRestores, { nodes: 5, mixedConfigs: true, oldNodes: true })],
+  ...STALLS.map((stall) => [1, stalledDisks(stall)] as const),
 ];
 const targetedRuns = weightedRuns.flatMap(([weight, run]) =>
   new Array<TargetedRun>(weight).fill(run),

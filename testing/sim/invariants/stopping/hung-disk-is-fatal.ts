@@ -1,8 +1,9 @@
 import { RaftState } from '../../../../raft/state.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import { DISK_TIMEOUT_MS } from '../../world/delays.ts';
 
-/** The simulated nodes' `Config.diskTimeout` of 10 s, plus time to shut down. */
-const LIMIT_MS = 11_000;
+/** Includes time to shut down. */
+const LIMIT_MS = DISK_TIMEOUT_MS + 1000;
 
 /** A node in any role stops when a disk write exceeds the disk timeout. */
 export const hungDiskIsFatal: Invariant = {
