@@ -17,7 +17,7 @@ import {
   roundsOf,
   screeningPlan,
 } from './plan/plan.ts';
-import type { Row } from './plan/rows.ts';
+import { isEmulated, type Row } from './plan/rows.ts';
 import { formatNumber } from './report/markdown.ts';
 import { formatEnvironment, formatFailures, formatRow } from './report/report.ts';
 import {
@@ -73,14 +73,14 @@ async function screenBaselines(row: Row, plan: Plan): Promise<Contender[]> {
   return selected;
 }
 
-/** Removes the delay rows if this machine cannot emulate a disk. */
+/** Removes the emulated rows if this machine cannot emulate a disk. */
 function supportedRows(rows: readonly Row[]): readonly Row[] {
-  if (!rows.some(({ kind }) => kind === 'delay')) return rows;
+  if (!rows.some(isEmulated)) return rows;
   buildEmulator();
   const failure = probeEmulator();
   if (failure === null) return rows;
-  console.error(`skipping the delay rows, which need root, FUSE and loop devices: ${failure}`);
-  return rows.filter(({ kind }) => kind !== 'delay');
+  console.error(`skipping the emulated rows, which need root, FUSE and loop devices: ${failure}`);
+  return rows.filter((row) => !isEmulated(row));
 }
 
 async function measureRow(row: Row, plan: Plan): Promise<RowResult> {

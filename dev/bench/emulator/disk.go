@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -19,6 +20,9 @@ import (
 // diskBytes is the capacity. Only the blocks that are written use memory.
 const diskBytes = 4 << 30
 
+// maxBurst is how much idle time a disk can make up for, so that oversleeping costs no bandwidth.
+const maxBurst = time.Millisecond
+
 // A disk is an ext4 file system on a loop device. The device's image is a FUSE file in memory, and
 // the kernel turns each cache flush of the device into an fsync of that file.
 type disk struct {
@@ -26,6 +30,11 @@ type disk struct {
 	image            []byte
 	flushNanoseconds atomic.Int64
 	directory        string
+	// bytesPerSecond limits writes, unless it is 0.
+	bytesPerSecond atomic.Int64
+	// transferring guards busyUntil, and admits one write at a time.
+	transferring sync.Mutex
+	busyUntil    time.Time
 }
 
 func (d *disk) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
@@ -43,7 +52,23 @@ func (d *disk) Read(_ context.Context, _ fs.FileHandle, to []byte, offset int64)
 }
 
 func (d *disk) Write(_ context.Context, _ fs.FileHandle, from []byte, offset int64) (uint32, syscall.Errno) {
+	d.transfer(len(from))
 	return uint32(copy(d.image[offset:], from)), fs.OK
+}
+
+// transfer waits for as long as the disk takes to write count bytes.
+func (d *disk) transfer(count int) {
+	bytesPerSecond := d.bytesPerSecond.Load()
+	if bytesPerSecond == 0 {
+		return
+	}
+	d.transferring.Lock()
+	defer d.transferring.Unlock()
+	if earliest := time.Now().Add(-maxBurst); d.busyUntil.Before(earliest) {
+		d.busyUntil = earliest
+	}
+	d.busyUntil = d.busyUntil.Add(time.Duration(int64(count) * int64(time.Second) / bytesPerSecond))
+	sleepUntil(d.busyUntil)
 }
 
 func (d *disk) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
@@ -91,6 +116,7 @@ func (d *disk) mount() (err error) {
 
 func (d *disk) unmount() {
 	d.flushNanoseconds.Store(0)
+	d.bytesPerSecond.Store(0)
 	if d.directory != "" {
 		detach(d.directory)
 	}

@@ -3,8 +3,9 @@
 //	emulator ROUND_TRIP ADDRESS...
 //
 // It prints a JSON array with a proxy address and a directory for each ADDRESS. Each input line,
-// such as "0 2ms", then sets the flush time of one disk. When the input ends or a signal arrives,
-// the emulator unmounts the disks, so they do not outlive a harness that crashes.
+// such as "0 2ms 125000000", then sets one disk's flush time and its write bandwidth in bytes per
+// second, where 0 is unlimited. When the input ends or a signal arrives, the emulator unmounts the
+// disks, so they do not outlive a harness that crashes.
 package main
 
 import (
@@ -33,20 +34,22 @@ func sleepUntil(due time.Time) {
 	}
 }
 
-// readFlushTimes returns when the input ends or is invalid.
-func readFlushTimes(disks []*disk) {
+// readSpeeds returns when the input ends or is invalid.
+func readSpeeds(disks []*disk) {
 	for {
 		var position int
 		var text string
-		if _, err := fmt.Scanln(&position, &text); err != nil {
+		var bytesPerSecond int64
+		if _, err := fmt.Scanln(&position, &text, &bytesPerSecond); err != nil {
 			return
 		}
 		flushTime, err := time.ParseDuration(text)
-		if err != nil || position < 0 || position >= len(disks) {
-			log.Printf("invalid input: %d %s", position, text)
+		if err != nil || position < 0 || position >= len(disks) || bytesPerSecond < 0 {
+			log.Printf("invalid input: %d %s %d", position, text, bytesPerSecond)
 			return
 		}
 		disks[position].flushNanoseconds.Store(int64(flushTime))
+		disks[position].bytesPerSecond.Store(bytesPerSecond)
 	}
 }
 
@@ -81,7 +84,7 @@ func run(args []string) error {
 	running, stop := context.WithCancel(signaled)
 	go func() {
 		defer stop()
-		readFlushTimes(disks)
+		readSpeeds(disks)
 	}()
 	<-running.Done()
 	return nil

@@ -34,6 +34,7 @@ export function nodeSpecs(
   const { kind, store, hasLargeBatches, tunesGC, ballast = 0, customers = 0 } = contender;
   const args = ['--store', store, '--snapshots', 'file'];
   if (contender.hasWorkerFSM) args.push('--fsm', 'worker-fsm');
+  if (contender.hasSnapshotWorker) args.push('--fsm', 'worker');
   args.push('--ballast', String(ballast), '--customers', String(customers));
   if (tunesGC && kind === 'ts') args.push('--tune-gc');
   const env = { ...process.env, GOGC: String(tunesGC ? TUNED_GOGC : DEFAULT_GOGC) };
@@ -69,24 +70,29 @@ export function pickFollower(cluster: ProcessCluster, leader: string): string {
   return other;
 }
 
+/** The increase in the term since the first leader. */
+export async function countElections(cluster: ProcessCluster): Promise<number> {
+  await cluster.leader();
+  const terms = [...cluster.leaders.keys()];
+  return Math.max(...terms) - Math.min(...terms);
+}
+
+/** The tail of each process's log. */
+export function logsOf({ processes }: ProcessCluster): string {
+  return processes.map(({ pid, log }) => `--- process ${pid}\n${log}`).join('\n');
+}
+
 /** Implements a runner's `logs` and `close` for a cluster. */
 export function clusterHooks(cluster: ProcessCluster): Pick<Runner, 'logs' | 'close'> {
   return {
-    logs: () => cluster.processes.map(({ pid, log }) => `--- process ${pid}\n${log}`).join('\n'),
+    logs: () => logsOf(cluster),
     close: () => cluster.close(),
   };
 }
 
 /** Like {@link clusterHooks}, for Raft nodes that should keep their first leader. */
 export function steadyClusterHooks(cluster: ProcessCluster): Omit<Runner, 'round'> {
-  return {
-    ...clusterHooks(cluster),
-    async elections() {
-      await cluster.leader();
-      const terms = [...cluster.leaders.keys()];
-      return Math.max(...terms) - Math.min(...terms);
-    },
-  };
+  return { ...clusterHooks(cluster), elections: () => countElections(cluster) };
 }
 
 /** Writes raw commands until the leader has applied at least `entries`. */

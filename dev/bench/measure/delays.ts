@@ -1,11 +1,10 @@
-import { join } from 'node:path';
 import { type Line, numberField } from '../../processes/cluster/peer-process.ts';
-import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
+import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import type { NodeContender } from '../plan/contenders.ts';
 import type { RoundDuration } from '../plan/plan.ts';
 import { type DelayedLoad, FLUSH_MS } from '../plan/rows.ts';
 import { nodeSpecs, pickFollower, steadyClusterHooks } from './cluster.ts';
-import { type Emulator, startEmulator } from './emulator.ts';
+import { type EmulatedCluster, startEmulatedCluster } from './emulator.ts';
 import { measureFsync } from './machine.ts';
 import type { Runner, Sample } from './round.ts';
 
@@ -29,16 +28,14 @@ async function write(
 }
 
 async function measure(
-  cluster: ProcessCluster,
-  emulator: Emulator,
+  { cluster, hostOf }: EmulatedCluster,
   load: DelayedLoad,
   { warmUpSeconds, seconds }: RoundDuration,
 ): Promise<Sample> {
-  const hostOf = (id: string) => emulator.hostOf(cluster.node(id).address);
   const leader = await cluster.leader();
   // The delays start after the election, which a server with a very slow disk would not win.
   for (const id of cluster.running()) {
-    hostOf(id).setFlushMs(id === leader ? load.leaderFlushMs : FLUSH_MS);
+    hostOf(id).setDiskSpeed(id === leader ? load.leaderFlushMs : FLUSH_MS);
   }
   const { directory } = hostOf(pickFollower(cluster, leader));
   const syncMs = await measureFsync(directory, 'overwrite', SYNCS_PER_ROUND);
@@ -53,28 +50,10 @@ async function measure(
 
 /** Runs three Raft nodes on an emulated network, each with its own emulated disk. */
 export async function delayRunner(load: DelayedLoad, contender: NodeContender): Promise<Runner> {
-  const cluster = await ProcessCluster.make(nodeSpecs(contender));
-  const nodes = [...cluster.nodes.values()];
-  const targets = nodes.map(({ address }) => address);
-  const emulator = await startEmulator(load.roundTripMs, targets).catch(async (error) => {
-    await cluster.close();
-    throw error;
-  });
-  const close = () => cluster.close().finally(() => emulator.close());
-  const addresses = Object.fromEntries(
-    nodes.map(({ spec, address }) => [spec.id, emulator.hostOf(address).address]),
-  );
-  for (const node of nodes) {
-    node.spec = { ...node.spec, transport: { ...node.spec.transport, addresses } };
-    node.directory = join(emulator.hostOf(node.address).directory, 'data');
-  }
-  await cluster.startAll().catch(async (error) => {
-    await close();
-    throw error;
-  });
+  const emulated = await startEmulatedCluster(nodeSpecs(contender), load.roundTripMs);
   return {
-    ...steadyClusterHooks(cluster),
-    round: (length) => measure(cluster, emulator, load, length),
-    close,
+    ...steadyClusterHooks(emulated.cluster),
+    round: (length) => measure(emulated, load, length),
+    close: emulated.close,
   };
 }

@@ -2,6 +2,7 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { type NodeSpec, ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { ROOT } from '../../root.ts';
 
 const MODULE = join(ROOT, 'dev/bench/emulator');
@@ -12,11 +13,12 @@ interface EmulatedHost {
   /** Where the other servers dial this one. */
   readonly address: string;
   readonly directory: string;
-  setFlushMs(flushMs: number): void;
+  /** Sets the time of a cache flush, and the write bandwidth, which is unlimited by default. */
+  setDiskSpeed(flushMs: number, bytesPerSecond?: number): void;
 }
 
 /** The network and disks of one cluster. */
-export interface Emulator {
+interface Emulator {
   /** Returns the host of the server that listens on `address`. */
   hostOf(address: string): EmulatedHost;
   /** Unmounts the disks, discarding their contents. */
@@ -34,11 +36,8 @@ export function probeEmulator(): string | null {
   return status === 0 ? null : stderr.trim();
 }
 
-/** Starts a host for each address. A disk has no delay until its `setFlushMs` is called. */
-export async function startEmulator(
-  roundTripMs: number,
-  addresses: readonly string[],
-): Promise<Emulator> {
+/** Starts a host for each address. A disk has no delay until its `setDiskSpeed` is called. */
+async function startEmulator(roundTripMs: number, addresses: readonly string[]): Promise<Emulator> {
   // Never kill this process: it unmounts its disks when its input ends.
   const child = spawn(PROGRAM, [`${roundTripMs}ms`, ...addresses], {
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -48,17 +47,56 @@ export async function startEmulator(
   child.stdin.on('error', () => {});
   const [line] = await Promise.race([once(createInterface(child.stdout), 'line'), exited]);
   if (typeof line !== 'string') throw new Error('the emulator exited during startup');
-  const hosts: Omit<EmulatedHost, 'setFlushMs'>[] = JSON.parse(line);
+  const hosts: Omit<EmulatedHost, 'setDiskSpeed'>[] = JSON.parse(line);
   return {
     hostOf(address) {
       const position = addresses.indexOf(address);
       const host = hosts[position];
       if (host === undefined) throw new Error(`no host is emulated for ${address}`);
-      return { ...host, setFlushMs: (flushMs) => child.stdin.write(`${position} ${flushMs}ms\n`) };
+      return {
+        ...host,
+        setDiskSpeed: (flushMs, bytesPerSecond = 0) =>
+          child.stdin.write(`${position} ${flushMs}ms ${bytesPerSecond}\n`),
+      };
     },
     async close() {
       child.stdin.end();
       await exited;
     },
   };
+}
+
+/** Raft nodes that each run on an emulated host. */
+export interface EmulatedCluster {
+  readonly cluster: ProcessCluster;
+  hostOf(id: string): EmulatedHost;
+  /** Stops the nodes and discards their disks. */
+  close(): Promise<void>;
+}
+
+/** Starts and bootstraps nodes on an emulated network, each with its own emulated disk. */
+export async function startEmulatedCluster(
+  specs: readonly NodeSpec[],
+  roundTripMs: number,
+): Promise<EmulatedCluster> {
+  const cluster = await ProcessCluster.make(specs);
+  const nodes = [...cluster.nodes.values()];
+  const targets = nodes.map(({ address }) => address);
+  const emulator = await startEmulator(roundTripMs, targets).catch(async (error) => {
+    await cluster.close();
+    throw error;
+  });
+  const close = () => cluster.close().finally(() => emulator.close());
+  const addresses = Object.fromEntries(
+    nodes.map(({ spec, address }) => [spec.id, emulator.hostOf(address).address]),
+  );
+  for (const node of nodes) {
+    node.spec = { ...node.spec, transport: { ...node.spec.transport, addresses } };
+    node.directory = join(emulator.hostOf(node.address).directory, 'data');
+  }
+  await cluster.startAll().catch(async (error) => {
+    await close();
+    throw error;
+  });
+  return { cluster, hostOf: (id) => emulator.hostOf(cluster.node(id).address), close };
 }

@@ -9,6 +9,7 @@ import type { Clients, NodeTask } from '../plan/rows.ts';
 import {
   clusterHooks,
   fill,
+  logsOf,
   pickFollower,
   startCluster,
   steadyClusterHooks,
@@ -20,6 +21,7 @@ import { sampleLoad } from './load.ts';
 import { costOf } from './process-cost.ts';
 import type { Runner, Sample } from './round.ts';
 import { serviceRunner } from './service.ts';
+import { snapshotRunner } from './snapshot-load.ts';
 
 const IDLE_MS = 3000;
 
@@ -39,7 +41,7 @@ async function startPreparedCluster(
     await prepare(cluster);
     return cluster;
   } catch (error) {
-    const logs = clusterHooks(cluster).logs?.();
+    const logs = logsOf(cluster);
     await cluster.close();
     throw new Error(`${String(error)}\n${logs}`, { cause: error });
   }
@@ -170,6 +172,8 @@ export async function nodeTaskRunner(task: NodeTask, who: NodeContender): Promis
   switch (task.kind) {
     case 'delay':
       return delayRunner(task, who);
+    case 'snapshot':
+      return snapshotRunner(task, who);
     case 'service':
       return serviceRunner(task, who);
     case 'cold':

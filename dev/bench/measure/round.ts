@@ -10,13 +10,15 @@ export interface Sample {
   readonly cpuMicroseconds?: readonly number[];
   /** Delay rows only, whose `value` is the median latency: one round trip plus one sync. */
   readonly limitMs?: number;
-  /** Large-state rows only: snapshot or checkpoint time, and heap plus buffers after startup. */
+  /** Large-state and snapshot rows: the duration of the snapshot or checkpoint. */
   readonly snapshotMs?: number;
+  /** Large-state rows only: heap plus buffers after startup. */
   readonly heapMB?: number;
-  /** The remaining fields belong to the service row, whose `value` is the p99 latency. */
+  /** Service and snapshot rows, whose `value` is the p99 latency. */
+  readonly failedWrites?: number;
+  /** The remaining fields belong to the service row. */
   readonly p999Ms?: number;
   readonly peakMB?: number;
-  readonly failedWrites?: number;
   readonly snapshots?: number;
 }
 

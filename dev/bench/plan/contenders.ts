@@ -22,6 +22,8 @@ export interface NodeContender extends BaseContender {
   readonly customers?: number;
   /** The FSM runs in its own thread, with `newWorkerFSM`. */
   readonly hasWorkerFSM?: boolean;
+  /** Snapshots are built in another thread, with `withSnapshotWorker`. */
+  readonly hasSnapshotWorker?: boolean;
   /** The leader asks for a leadership transfer before it stops. */
   readonly transfersFirst?: boolean;
   /** Routes each link through a proxy, which accepts connections even if its node is down. */
@@ -72,11 +74,12 @@ export const TUNED_GOGC = 400;
 export function settingsOf(contender: Contender): string {
   if (!('store' in contender)) return 'defaults';
   const gc = contender.kind === 'ts' ? '`tuneGC()`' : `\`GOGC=${TUNED_GOGC}\``;
-  const { hasLargeBatches, tunesGC, maxRPCsInFlight } = contender;
+  const { hasLargeBatches, tunesGC, maxRPCsInFlight, hasSnapshotWorker } = contender;
   const settings = [
     hasLargeBatches && 'large batches',
     tunesGC && gc,
     maxRPCsInFlight && `\`MaxRPCsInFlight=${maxRPCsInFlight}\``,
+    hasSnapshotWorker && '`withSnapshotWorker`',
   ];
   return settings.filter(Boolean).join(', ') || 'defaults';
 }

@@ -63,7 +63,9 @@ export function parsePlan(args: string[]): Plan {
 /** Measured rounds per contender: more for failovers, which vary widely, and fewer for long rows. */
 export function roundsOf({ kind }: Row, { rounds }: Plan): number {
   if (kind === 'service') return Math.min(rounds, 2);
-  if (['delay', 'large', 'install', 'slowCommand'].includes(kind)) return Math.min(rounds, 3);
+  if (['delay', 'snapshot', 'large', 'install', 'slowCommand'].includes(kind)) {
+    return Math.min(rounds, 3);
+  }
   return kind === 'failover' ? Math.ceil(1.4 * rounds) : rounds;
 }
 
@@ -93,6 +95,8 @@ function costSeconds(row: Row, { length, divisor }: Plan): [setup: number, round
       return [start, length.warmUpSeconds + length.seconds + 0.2];
     case 'delay':
       return [0.5, length.warmUpSeconds + length.seconds + 0.3];
+    case 'snapshot':
+      return [0, 3 + 8 / divisor];
     case 'service':
       return [start, 1.1 * row.seconds];
     case 'failover':

@@ -51,10 +51,24 @@ export interface DelayedLoad {
   readonly bytes: number;
 }
 
+/** The write bandwidth of an emulated disk in the snapshot rows. */
+export const DISK_BYTES_PER_SECOND = 125e6;
+
+/** An open-loop load while servers write a snapshot to the emulated disk that holds their log. */
+export interface SnapshotLoad {
+  /** One follower is down and the other takes a snapshot. Otherwise, all three servers take one. */
+  readonly isFollowerDown: boolean;
+  readonly snapshotBytes: number;
+  readonly writesPerSecond: number;
+  readonly bytes: number;
+  readonly warmUpMs: number;
+}
+
 /** Benchmarks that apply only to Raft nodes. */
 export type NodeTask =
   /** The baselines are candidates: only the fastest one for each store is measured in full. */
   | ({ readonly kind: 'delay' } & DelayedLoad)
+  | ({ readonly kind: 'snapshot' } & SnapshotLoad)
   | ({ readonly kind: 'service' } & ServiceLoad)
   /** Load on freshly started processes. */
   | ({ readonly kind: 'cold' } & Clients)
@@ -76,6 +90,11 @@ export type Row =
   | (Compared<Contender> & { readonly kind: 'load' } & Clients)
   | (Compared<ReplicaContender> & { readonly kind: 'large' } & LargeState)
   | (Compared<NodeContender> & NodeTask);
+
+/** Whether a row needs the emulator, which not every machine can run. */
+export function isEmulated({ kind }: Pick<Row, 'kind'>): boolean {
+  return kind === 'delay' || kind === 'snapshot';
+}
 
 const { node, go, lmdb, bolt, replica, durable, inMemory, inlineFSM, workerFSM } = contenders;
 const WITH_ETCD = versus<Contender>(replica, contenders.etcd);
@@ -179,6 +198,26 @@ function delayRows(): Row[] {
   ];
 }
 
+function snapshotRows(divisor: number): Row[] {
+  const snapshotMB = 400 / divisor;
+  const row = (id: string, who: string, isFollowerDown: boolean): Row => ({
+    kind: 'snapshot',
+    id,
+    name: `${snapshotMB} MB snapshot, ${who}`,
+    ours: [lmdb, node].map((ours) => ({ ...ours, hasSnapshotWorker: true })),
+    baselines: [bolt, go],
+    isFollowerDown,
+    snapshotBytes: snapshotMB * 1e6,
+    writesPerSecond: 100,
+    bytes: USUAL_BYTES,
+    warmUpMs: 2000 / divisor,
+  });
+  return [
+    row('snapshot/degraded', 'one follower down', true),
+    row('snapshot/all', 'all servers at once', false),
+  ];
+}
+
 function workerFSMRows(divisor: number): Row[] {
   const blockMs = 2000 / divisor;
   const placements = versus<Contender>(workerFSM, inlineFSM);
@@ -234,6 +273,7 @@ export function defaultRows(divisor: number): Row[] {
   const maps = versus<ReplicaContender>(durable, inMemory);
   return [
     ...delayRows(),
+    ...snapshotRows(divisor),
     ...writeRows(),
     ...[1, 64].map((readers) =>
       load(`read/${readers}`, versus<Contender>(node, go), 'read', readers),

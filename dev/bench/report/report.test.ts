@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import type { Sample } from '../measure/round.ts';
 import type { Series } from '../measure/trial.ts';
 import type { Contender } from '../plan/contenders.ts';
-import { defaultRows } from '../plan/rows.ts';
+import { defaultRows, isEmulated } from '../plan/rows.ts';
 import { renderChart } from './chart.ts';
 import { formatTables } from './report.ts';
 import { missingRowIDs, type Results, type RowResult } from './results.ts';
@@ -28,7 +29,8 @@ const allRows = defaultRows(1).map(({ id, name, kind, ours, baselines }) => ({
   ours: ours.map((contender) => seriesOf(contender, OUR_VALUES.get(id))),
   baselines: baselines.map((contender) => seriesOf(contender)),
 }));
-const loopbackRows = allRows.filter(({ kind }) => kind !== 'delay');
+const loopbackRows = allRows.filter((row) => !isEmulated(row));
+const withoutSnapshotRows = allRows.filter(({ kind }) => kind !== 'snapshot');
 
 function resultsOf(rows: readonly RowResult[]): Results {
   const machine = { cpu: '', cores: 2, memoryGiB: 1, system: '', node: '', go: '', fsyncMs: 1 };
@@ -83,10 +85,57 @@ describe('a published run', () => {
     expect(formatTargets(rows).includes('not comparable')).toBe(!isCompared);
   });
 
-  it('requires all the delay rows or none, and every other row', () => {
+  it('requires all the rows of an emulated group or none, and every other row', () => {
     expect(missingRowIDs(allRows)).toEqual([]);
     expect(missingRowIDs(loopbackRows)).toEqual([]);
+    expect(missingRowIDs(withoutSnapshotRows)).toEqual([]);
+    expect(missingRowIDs(allRows.filter(({ id }) => id !== 'snapshot/all'))).toEqual([
+      'snapshot/all',
+    ]);
     expect(missingRowIDs(allRows.slice(1))).toEqual(['delay/lan-1']);
     expect(missingRowIDs(loopbackRows.slice(1))).toEqual(['write/1']);
+  });
+});
+
+describe('the snapshot rows', () => {
+  const GO = { value: 2000, p50Ms: 900, snapshotMs: 4000, failedWrites: 0 };
+  const ON_TARGET = { value: 100, p50Ms: 30, snapshotMs: 6000, failedWrites: 0 };
+
+  function rowsWith(samples: Sample[], elections = 0): RowResult[] {
+    return allRows
+      .filter(({ kind }) => kind === 'snapshot')
+      .map((row) => ({
+        ...row,
+        ours: row.ours.map((series) => ({ ...series, samples, elections })),
+        baselines: row.baselines.map((series) => ({ ...series, samples: [GO] })),
+      }));
+  }
+
+  it('show the duration, failed writes and elections beside the latency', () => {
+    const rows = rowsWith([{ ...ON_TARGET, failedWrites: 7 }], 2);
+    expect(formatTables(resultsOf(rows))).toContain(
+      '`withSnapshotWorker` | 100 | **20** | 30 | 6,000 | 7 | 2 |',
+    );
+    expect(unwrap(formatSummary(rows))).toContain(
+      '100 ms (Go: 2,000 ms), and the snapshot takes 6,000 ms (Go: 4,000 ms)',
+    );
+  });
+
+  it('leave no trace in a run without them', () => {
+    expect(formatTables(resultsOf(withoutSnapshotRows))).not.toContain('saturates');
+    expect(formatSummary(withoutSnapshotRows)).not.toContain('saturates');
+  });
+
+  it('meet their targets at the limits', () => {
+    expect(formatTargets(rowsWith([ON_TARGET]))).not.toContain('missed');
+  });
+
+  it.each([
+    ['latency', rowsWith([{ ...ON_TARGET, value: 101 }]), '≥ 20'],
+    ['duration', rowsWith([{ ...ON_TARGET, snapshotMs: 6100 }]), '≥ 0.667'],
+    ['failed writes', rowsWith([ON_TARGET, ON_TARGET, { ...ON_TARGET, failedWrites: 1 }]), '≤ 0'],
+    ['elections', rowsWith([ON_TARGET], 1), '0'],
+  ])('mark a missed target for %s', (_, rows, target) => {
+    expect(formatTargets(rows)).toContain(`| ${target}, **missed**`);
   });
 });

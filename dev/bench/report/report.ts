@@ -1,6 +1,6 @@
 import type { Series } from '../measure/trial.ts';
 import { labelOf, settingsOf } from '../plan/contenders.ts';
-import { FLUSH_MS } from '../plan/rows.ts';
+import { DISK_BYTES_PER_SECOND, FLUSH_MS } from '../plan/rows.ts';
 import { formatNumber, formatRange, formatRatio, formatTable, wrap } from './markdown.ts';
 import {
   comparedSeries,
@@ -26,6 +26,11 @@ const SECTIONS = [
     title: 'Write latency with network and disk delays',
     ids: /^delay\//,
     caption: `**The delays are emulated** on one machine: a proxy delays the traffic, and each of three servers has its own disk with a ${FLUSH_MS} ms cache flush. A workload given in writes/s has random arrival times. The limit is the lowest latency that is physically possible: one round trip plus one measured sync on a follower. For each workload and store, Go uses the fastest of several \`MaxRPCsInFlight\` and batch settings. A quorate leader writes to its disk while it replicates, whereas a Go leader writes first.`,
+  },
+  {
+    title: 'Write latency while a snapshot saturates the disk',
+    ids: /^snapshot\//,
+    caption: `**The disks are emulated.** Each server keeps its log and its snapshots on one disk, which writes ${DISK_BYTES_PER_SECOND / 1e6} MB/s and has a ${FLUSH_MS} ms cache flush. The leader receives 100 writes per second for as long as the snapshots take. When one follower is down, the other takes the snapshot, so every commit needs the busy disk. quorate syncs a snapshot in small steps, whereas Go syncs it once at the end. These are the servers' first snapshots, and they cost almost nothing to encode. For a later snapshot, \`withSnapshotWorker\` also has to restore the previous one.`,
   },
   {
     title: 'Write throughput and latency',
@@ -102,6 +107,14 @@ function columnsOf(row: RowResult): Column[] {
       ['p99, ms', 'p99Ms'],
     ];
   }
+  if (row.kind === 'snapshot') {
+    return [
+      ['p99, ms', 'value'],
+      ['p50, ms', 'p50Ms'],
+      ['Snapshot, ms', 'snapshotMs'],
+      ['Failed writes', 'failedWrites'],
+    ];
+  }
   if (row.kind === 'large') {
     return [
       ['Startup, ms', 'value'],
@@ -138,7 +151,7 @@ function ratioCell(row: RowResult, series: Series): string {
 }
 
 function showsElections({ hasLargeHeap, kind }: RowResult): boolean {
-  return hasLargeHeap === true || kind === 'slowCommand';
+  return hasLargeHeap === true || kind === 'slowCommand' || kind === 'snapshot';
 }
 
 function headOf(row: RowResult): string[] {

@@ -1,7 +1,7 @@
 import type { Machine } from '../measure/machine.ts';
 import type { Sample } from '../measure/round.ts';
 import type { Series } from '../measure/trial.ts';
-import { defaultRows, type Row } from '../plan/rows.ts';
+import { defaultRows, isEmulated, type Row } from '../plan/rows.ts';
 import { type Interval, median, ratioOfMedians } from '../statistics.ts';
 
 /** Each of the service's servers takes one snapshot. */
@@ -46,6 +46,12 @@ export function medianOf(series: Series, field: Field = 'value'): number {
   return median(valuesOf(series, field));
 }
 
+/** The sum of a field over the rounds; NaN if they lack it, or if there are none. */
+export function totalOf(series: Series, field: Field): number {
+  const values = valuesOf(series, field);
+  return values.length === 0 ? Number.NaN : values.reduce((sum, value) => sum + value);
+}
+
 /** Whether a row's `value` is a rate. For every other quantity, lower is better. */
 export function isThroughput({ kind }: Pick<RowResult, 'kind'>): boolean {
   return kind === 'load' || kind === 'cold';
@@ -66,10 +72,10 @@ export function isComparable({ ours, baselines }: RowResult): boolean {
     .every(({ snapshots }) => snapshots === undefined || snapshots === SNAPSHOTS_PER_ROUND);
 }
 
-/** The rows that a run still needs to be published. It must have all the delay rows or none. */
+/** The rows that a run still needs to be published. It may omit a whole emulated group. */
 export function missingRowIDs(rows: readonly RowResult[]): string[] {
   return defaultRows(1)
-    .filter(({ kind }) => kind !== 'delay' || hasDelayRows(rows))
+    .filter((row) => !isEmulated(row) || rows.some(({ kind }) => kind === row.kind))
     .map(({ id }) => id)
     .filter((id) => !rows.some((row) => row.id === id));
 }

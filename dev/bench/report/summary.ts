@@ -1,6 +1,7 @@
 // Every statement about who is faster is derived from the results, so that it cannot go stale.
 import type { Series } from '../measure/trial.ts';
 import { contenders, settingsOf } from '../plan/contenders.ts';
+import { isEmulated } from '../plan/rows.ts';
 import { formatList, formatNumber, formatRatio, formatTable, wrap } from './markdown.ts';
 import {
   comparedSeries,
@@ -19,6 +20,7 @@ const { lmdb, node, bolt, go } = contenders;
 /** Plain names for the README, by row ID or group. Any other row appears under its own name. */
 const PLAIN_NAMES = new Map([
   ['delay', 'some workloads with delays'],
+  ['snapshot', 'writes during large snapshots'],
   ['write/1', 'a single writer'],
   ['write/64', '64 writers'],
   ['write/1024', '1,024 writers'],
@@ -113,6 +115,10 @@ function headlines(rows: readonly RowResult[]): string[] {
       (each) =>
         `When only the leader's disk is slow, the median write latency with a write-ahead log is ${versus(each, 'ms')}.`,
     ),
+    ...compare(rows, /^snapshot\/degraded$/, lmdb.store, bolt.name).map(
+      (each) =>
+        `When one follower is down and a snapshot saturates the other's emulated disk, the p99 write latency with LMDB or BoltDB is ${versus(each, 'ms')}, and the snapshot takes ${versus(each, 'ms', 'snapshotMs')}.`,
+    ),
     `On loopback, with both sides tuned, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, depending on the workload.`,
     `With a write-ahead log (WAL) on both sides, it has ${withWAL} the throughput of raft-wal.`,
     ...compare(rows, /^recovery\/kill$/).map(
@@ -147,7 +153,7 @@ function formatSimilarStoreLosses(rows: readonly RowResult[]): string {
   if (lost.length === 0) return 'With similar stores, Go is at most 5% faster in any workload.';
   const names = [...new Set(lost.map(plainNameOf))];
   const factor = formatNumber(1 / Math.min(...lost.map(({ ratio }) => ratio)), 2);
-  const where = lost.some(({ row }) => row.kind === 'delay') ? '' : ' on loopback';
+  const where = lost.some(({ row }) => isEmulated(row)) ? '' : ' on loopback';
   return `With similar stores, Go is up to ${factor} times as fast${where} for ${formatList(names)}.`;
 }
 

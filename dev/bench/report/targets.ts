@@ -8,6 +8,7 @@ import {
   medianOf,
   type RowResult,
   ratioOf,
+  totalOf,
 } from './results.ts';
 
 const { lmdb, node, bolt, go, durable, inMemory, inlineFSM, workerFSM } = contenders;
@@ -20,6 +21,11 @@ const MIN_RATIOS: readonly (readonly [
   min: number,
   field?: Field,
 ])[] = [
+  ['snapshot/degraded', lmdb.name, bolt.name, 20],
+  ['snapshot/degraded', node.name, go.name, 20],
+  // The snapshot may take 1.5 times as long as Go's.
+  ['snapshot/degraded', lmdb.name, bolt.name, 1 / 1.5, 'snapshotMs'],
+  ['snapshot/degraded', node.name, go.name, 1 / 1.5, 'snapshotMs'],
   ['write/1024', lmdb.name, bolt.name, 2.5],
   ['write/1024', lmdb.name, go.name, 1],
   ['write/1024', node.name, go.name, 1],
@@ -37,8 +43,9 @@ const MIN_RATIOS: readonly (readonly [
   ['durable/large', durable.name, inMemory.name, 25, 'snapshotMs'],
 ];
 
-/** The highest acceptable median. */
+/** The highest acceptable median. Failed writes are summed, so that no round can hide any. */
 const MAX_VALUES: readonly (readonly [id: string, field: Field, max: number])[] = [
+  ['snapshot/degraded', 'failedWrites', 0],
   ['service/lmdb', 'failedWrites', 0],
   ['durable/large', 'heapMB', 100],
 ];
@@ -48,16 +55,17 @@ const mark = (isMet: boolean): string => (isMet ? '' : ', **missed**');
 function linesOf(row: RowResult): string[][] {
   const label = (field = 'value') => `\`${row.id}\`${field === 'value' ? '' : `, ${field}`}`;
   const ratios = MIN_RATIOS.filter(([id]) => id === row.id).map(([, name, other, min, field]) => {
-    if (!isComparable(row)) return [label(field), name, other, 'not comparable', `≥ ${min}`];
+    const target = `≥ ${formatNumber(min)}`;
+    if (!isComparable(row)) return [label(field), name, other, 'not comparable', target];
     const ours = comparedSeries(row).find(({ contender }) => contender.name === name);
     const baseline = fastestBaseline(row, other);
     const ratio = ours && baseline && ratioOf(row, ours, baseline, field);
     const result = ratio ? formatRatio(ratio) : 'no result';
-    return [label(field), name, other, result, `≥ ${min}${mark((ratio?.middle ?? 0) >= min)}`];
+    return [label(field), name, other, result, `${target}${mark((ratio?.middle ?? 0) >= min)}`];
   });
   const values = MAX_VALUES.filter(([id]) => id === row.id).flatMap(([, field, max]) =>
     row.ours.map((ours) => {
-      const value = medianOf(ours, field);
+      const value = field === 'failedWrites' ? totalOf(ours, field) : medianOf(ours, field);
       return [
         label(field),
         ours.contender.name,
@@ -67,7 +75,7 @@ function linesOf(row: RowResult): string[][] {
       ];
     }),
   );
-  if (!row.hasLargeHeap) return [...ratios, ...values];
+  if (!row.hasLargeHeap && row.id !== 'snapshot/degraded') return [...ratios, ...values];
   const count = row.ours.reduce((sum, { elections = Number.NaN }) => sum + elections, 0);
   return [
     ...ratios,

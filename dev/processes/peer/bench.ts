@@ -28,7 +28,8 @@ async function closedLoop(
   return timesMs;
 }
 
-function percentile(sorted: Float64Array, share: number): number {
+/** The nearest-rank percentile, or 0 if there are no values. */
+export function percentile(sorted: Float64Array, share: number): number {
   return sorted[Math.max(Math.ceil(share * sorted.length) - 1, 0)] ?? 0;
 }
 
