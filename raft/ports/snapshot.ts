@@ -101,8 +101,8 @@ export interface SnapshotSink {
    */
   close(): Promise<void>;
   /**
-   * Discards the snapshot. Does nothing if the sink is already closed or canceled. Go:
-   * `SnapshotSink.Cancel`.
+   * Discards the snapshot. May be called while a write is pending. Does nothing if the sink is
+   * already closed or canceled. Go: `SnapshotSink.Cancel`.
    */
   cancel(): Promise<void>;
   /** Returns the snapshot's ID within its store. Go: `SnapshotSink.ID`. */

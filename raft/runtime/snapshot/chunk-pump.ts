@@ -1,3 +1,4 @@
+import { SYNC_STEP_BYTES } from '../../../internal/files/bulk-file.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { ReleasableReader } from '../../../internal/releasable-reader.ts';
@@ -57,12 +58,16 @@ export class ChunkPump {
       bytes += chunk.length;
       count(chunk.length);
       if (bytes > size) throw sizeMismatchError(size, bytes);
-      await sink.write(chunk);
+      // A sink waits for the disk, so one timeout for a huge chunk could expire despite progress.
+      for (let offset = 0; offset < chunk.length; offset += SYNC_STEP_BYTES) {
+        const write = async () => sink.write(chunk.subarray(offset, offset + SYNC_STEP_BYTES));
+        await this.withTimeout(write(), 'the snapshot store');
+      }
     });
     if (bytes < size) throw sizeMismatchError(size, bytes);
   }
 
-  /** Calls `take` with every chunk, until the stream ends. */
+  /** Calls `take` with every chunk, until the stream ends. Only reading can time out. */
   async forEachChunk(
     reader: ReleasableReader,
     take: (chunk: Uint8Array) => Promise<void>,
@@ -71,7 +76,7 @@ export class ChunkPump {
     for (;;) {
       const next = await this.#withContactTimeout(this.withTimeout(iterator.next(), SENDER));
       if (next.done === true) return;
-      await this.withTimeout(take(next.value), 'the snapshot store');
+      await take(next.value);
     }
   }
 

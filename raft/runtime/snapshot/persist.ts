@@ -1,3 +1,4 @@
+import { onAbort } from '../../../internal/abort.ts';
 import { forwardTo } from '../../../internal/forward-to.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -14,8 +15,10 @@ class WriteTracker {
   #settled: Promise<unknown> = Promise.resolve();
   #failure: Error | null = null;
   #hasEnded = false;
+  /** The reject function of each pending write. */
+  readonly #pending = new Set<(reason: unknown) => void>();
 
-  track<T>(write: () => T): T | Promise<never> {
+  track(write: () => Promise<number>): Promise<number> {
     if (this.#hasEnded) {
       const message = 'the snapshot is closed for writing: persist() must await all its writes';
       this.#failure ??= new RaftError('ERR_SNAPSHOT_CLOSED', message);
@@ -25,14 +28,29 @@ class WriteTracker {
       this.#failure ??= asError(thrown);
     };
     try {
-      const result = write();
-      const settled = Promise.resolve(result).catch(fail);
+      const result = this.#interruptible(write());
+      const settled = result.catch(fail);
       this.#settled = this.#settled.then(() => settled);
       return result;
     } catch (thrown) {
       fail(thrown);
       throw thrown;
     }
+  }
+
+  #interruptible(write: Promise<number>): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#pending.add(reject);
+      Promise.resolve(write).then((bytes) => {
+        this.#pending.delete(reject);
+        resolve(bytes);
+      }, reject);
+    });
+  }
+
+  /** Rejects pending writes without waiting for the sink, where a huge one can take minutes. */
+  interrupt(reason: unknown): void {
+    for (const reject of this.#pending) reject(reason);
   }
 
   /** Rejects all later writes. */
@@ -60,7 +78,8 @@ class WriteTracker {
  * sink or returns an error, as code ported from Go does. Otherwise the log would be compacted
  * without a complete snapshot, because `close()` of a canceled sink succeeds.
  *
- * @param signal once aborted, writes reject with its reason, which aborts a running `persist`
+ * @param signal once aborted, pending and later writes reject with its reason, which aborts a
+ *   running `persist`. The caller must then cancel the sink.
  */
 export async function persistInto(
   sink: SnapshotSink,
@@ -89,16 +108,18 @@ export async function persistInto(
   };
   Object.setPrototypeOf(watched, forwardTo(sink));
   sinkStreams.set(watched, writes.streams);
+  const stopListening = signal && onAbort(signal, () => writes.interrupt(signal.reason));
   try {
     throwIfError(await snapshot.persist(watched));
+    if (ends[0] === 'cancel') {
+      const text = 'persist() canceled the sink, but did not throw an error';
+      throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);
+    }
+    await (closed ?? writes.end());
   } finally {
     writes.seal();
+    stopListening?.();
   }
-  if (ends[0] === 'cancel') {
-    const text = 'persist() canceled the sink, but did not throw an error';
-    throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);
-  }
-  await (closed ?? writes.end());
 }
 
 /** Collects a snapshot in memory. */
