@@ -1,4 +1,5 @@
 /** All file syncs, renames and removals go through this module, which handles OS differences. */
+
 import fs, { type Mode, type OpenMode } from 'node:fs';
 import { lstat, mkdir, readdir } from 'node:fs/promises';
 import { devNull } from 'node:os';
@@ -7,6 +8,7 @@ import process from 'node:process';
 import { promisify } from 'node:util';
 import { runDiskOperation } from '../thread-pool.ts';
 import { isError } from '../type-guards.ts';
+import { BulkFile } from './bulk-file.ts';
 import type {
   EditableFile,
   EditableFileSystem,
@@ -96,6 +98,31 @@ function writableFile(fd: number): WritableFile {
     sync: () => sync(fd),
     close: closeOnce(fd),
   };
+}
+
+/** Returns a {@link BulkFile} whose `close()` leaves the descriptor open for its owner. */
+export function borrowBulkFile(fd: number): BulkFile {
+  return new BulkFile({ ...writableFile(fd), close: async () => {} });
+}
+
+/** Writes a stream to a file, syncing in steps. Resolves once the contents are durable. */
+export async function writeBulkFile(
+  path: string,
+  chunks: AsyncIterable<Uint8Array>,
+  { flags = 'w', mode = FILE_MODE } = {},
+): Promise<void> {
+  const file = new BulkFile(writableFile(await openFile(path, flags, mode)));
+  try {
+    for await (const chunk of chunks) await file.write(chunk);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** Streams a file. It is opened on the first read, so that no error can go unhandled. */
+export async function* readChunks(path: string): AsyncGenerator<Uint8Array, void> {
+  yield* fs.createReadStream(path);
 }
 
 function readableFile(fd: number): ReadableFile {

@@ -107,14 +107,10 @@ async function openRoot<V, K extends Key>(
   return open<V, K>(options);
 }
 
-/**
- * Opens or creates a single-database file. The caller must first check that LMDB will accept it.
- *
- * @param noSync skips fsync; only for files that will never be reopened
- */
-export async function openLMDBFile(path: string, noSync = false): Promise<LMDBFile> {
+/** Opens or creates a single-database file. The caller must first check that LMDB accepts it. */
+export async function openLMDBFile(path: string): Promise<LMDBFile> {
   // Access is random, so disable read-ahead, which would fetch up to 512 kB per uncached page.
-  const options = { path, noSubdir: true, noReadAhead: true, noSync, ...SETTINGS };
+  const options = { path, noSubdir: true, noReadAhead: true, ...SETTINGS };
   const root = await openRoot<Buffer, string>({ ...options, ...FILE_ENCODERS });
   try {
     checkExclusive(root);

@@ -1,13 +1,12 @@
 import { createReadStream } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { invalidArgument } from '../../../internal/checks.ts';
-import { FILE_MODE } from '../../../internal/files/modes.ts';
 import {
   remove,
   rename,
   syncDirectory,
-  syncFile,
+  writeBulkFile,
 } from '../../../internal/files/node-file-system.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import { type Backup, readArchive } from './archive.ts';
@@ -39,13 +38,7 @@ export async function writeArchiveFile(
   const temporary = `${path}.tmp`;
   try {
     await remove(temporary, { recursive: false });
-    const file = await open(temporary, 'wx', FILE_MODE);
-    try {
-      for await (const chunk of archive) await file.writeFile(chunk);
-      await syncFile(file.fd);
-    } finally {
-      await file.close();
-    }
+    await writeBulkFile(temporary, archive, { flags: 'wx' });
     await readArchiveFile(temporary, checkBackup);
     await rename(temporary, path);
   } catch (error) {

@@ -1,13 +1,15 @@
 /** Moves a set of files so that a server never starts on a partial set, even after a crash. */
-import { cp, lstat, readFile, writeFile } from 'node:fs/promises';
+import { cp, lstat, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import { FILE_MODE } from '../../../internal/files/modes.ts';
 import {
   nodeFileSystem,
+  readChunks,
   remove,
   rename,
   syncDirectory,
   syncTree,
+  writeBulkFile,
 } from '../../../internal/files/node-file-system.ts';
 import { assertNonEmptyString, listOf, objectOf } from '../../../internal/validators.ts';
 import { codeOf } from '../../../raft/internal.ts';
@@ -21,6 +23,17 @@ export interface Move {
 
 const readMoves = listOf(objectOf<Move>({ from: assertNonEmptyString, to: assertNonEmptyString }));
 
+/** Copies a file or directory. Regular files bypass `cp`, which cannot sync them in steps. */
+function copyTree(from: string, to: string): Promise<void> {
+  async function filter(source: string, target: string): Promise<boolean> {
+    const found = await stat(source);
+    if (!found.isFile()) return true;
+    await writeBulkFile(target, readChunks(source), { mode: found.mode });
+    return false;
+  }
+  return cp(from, to, { recursive: true, dereference: true, filter });
+}
+
 /** Moves a file idempotently. A cross-device copy is renamed into place only when complete. */
 async function move({ from, to }: Move): Promise<void> {
   const exists = async (path: string) => (await lstat(path).catch(nullIfMissing)) !== null;
@@ -30,7 +43,7 @@ async function move({ from, to }: Move): Promise<void> {
     if (!(await exists(to))) await rename(from, to);
   } catch (error) {
     if (codeOf(error) !== 'EXDEV') throw error;
-    await cp(from, `${to}.tmp`, { recursive: true, dereference: true });
+    await copyTree(from, `${to}.tmp`);
     await syncTree(`${to}.tmp`);
     await rename(`${to}.tmp`, to);
   }

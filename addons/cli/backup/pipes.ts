@@ -1,13 +1,16 @@
-import { createReadStream, createWriteStream, fstatSync, statSync, writeFileSync } from 'node:fs';
+import { fstatSync, statSync } from 'node:fs';
 import { mkdtemp, open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
-import type { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { isatty } from 'node:tty';
 import { FILE_MODE } from '../../../internal/files/modes.ts';
-import { remove } from '../../../internal/files/node-file-system.ts';
+import {
+  borrowBulkFile,
+  readChunks,
+  remove,
+  writeBulkFile,
+} from '../../../internal/files/node-file-system.ts';
 import { humanizeBytes } from '../../../internal/text.ts';
 import { type Backup, readArchive, writeArchive } from '../../admin/archive/archive.ts';
 import { checkBackup, writeArchiveFile } from '../../admin/archive/archive-file.ts';
@@ -43,8 +46,8 @@ export function isStandardOutput(file: string): boolean {
 }
 
 /** Opens a file for which {@link isStream} is true. */
-export function readStream(file: string): Readable {
-  if (file !== PIPE && file !== '/dev/stdin') return createReadStream(file);
+export function readStream(file: string): AsyncIterable<Uint8Array> {
+  if (file !== PIPE && file !== '/dev/stdin') return readChunks(file);
   assertNotTTY(process.stdin);
   return process.stdin;
 }
@@ -63,9 +66,18 @@ async function writeChecked(
   await readArchive(written(), checkBackup);
 }
 
-async function writeStandardOutput(chunk: Uint8Array): Promise<void> {
-  // `process.stdout` ignores short writes when redirected to a file.
-  if (fstatSync(1).isFile()) return writeFileSync(1, chunk);
+/** Writes an archive to a descriptor that was redirected to a regular file. */
+async function writeRedirected(archive: AsyncIterable<Uint8Array>, fd: number): Promise<void> {
+  const output = borrowBulkFile(fd);
+  try {
+    await writeChecked(archive, (chunk) => output.write(chunk));
+    await output.sync();
+  } finally {
+    await output.close();
+  }
+}
+
+function writeStandardOutput(chunk: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     process.stdout.write(chunk, (error) => (error ? reject(error) : resolve()));
   });
@@ -76,6 +88,8 @@ export async function saveBackup(file: string, backup: Backup): Promise<void> {
   const archive = writeArchive(backup);
   if (!isStream(file)) return writeArchiveFile(file, archive);
   if (isStandardOutput(file)) {
+    // `process.stdout` ignores short writes when redirected to a file.
+    if (fstatSync(1).isFile()) return writeRedirected(archive, 1);
     // The callback of `write` gets the same error.
     process.stdout.once('error', () => {});
     return writeChecked(archive, writeStandardOutput);
@@ -83,7 +97,8 @@ export async function saveBackup(file: string, backup: Backup): Promise<void> {
   const stream = await open(file, 'w', FILE_MODE);
   try {
     assertNotTTY({ isTTY: isatty(stream.fd) });
-    await writeChecked(archive, (chunk) => stream.writeFile(chunk));
+    if (fstatSync(stream.fd).isFile()) await writeRedirected(archive, stream.fd);
+    else await writeChecked(archive, (chunk) => stream.writeFile(chunk));
   } finally {
     await stream.close();
   }
@@ -95,7 +110,7 @@ export async function withFile<T>(file: string, use: (path: string) => Promise<T
   const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
   try {
     const path = join(directory, 'backup.tar.gz');
-    await pipeline(readStream(file), createWriteStream(path, { mode: FILE_MODE }));
+    await writeBulkFile(path, readStream(file));
     return await use(path);
   } finally {
     await remove(directory);

@@ -3,13 +3,13 @@ import { lstat, mkdir, open, readdir } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { Log, LogStore, SnapshotMeta, StableStore } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { BulkFile } from '../../../internal/files/bulk-file.ts';
 import { DIRECTORY_MODE } from '../../../internal/files/modes.ts';
 import {
   nodeFileSystem,
   remove,
   rename,
   syncDirectory,
-  syncTree,
 } from '../../../internal/files/node-file-system.ts';
 import { newestFirst, parseSnapshotName } from '../../../snapshot/internal.ts';
 import { dataBytes, nullIfMissing } from '../../../store/internal.ts';
@@ -81,12 +81,12 @@ async function copyContents(from: string, to: string): Promise<void> {
   const source = await open(from, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     if (!(await source.stat()).isFile()) throw notRegularFile(from);
-    const copy = await nodeFileSystem.create(to);
+    const copy = new BulkFile(await nodeFileSystem.create(to));
     try {
       const buffer = new Uint8Array(BATCH_BYTES);
       for (;;) {
         const { bytesRead } = await source.read(buffer, 0, buffer.length, null);
-        if (bytesRead === 0) return;
+        if (bytesRead === 0) return await copy.sync();
         await copy.write(buffer.subarray(0, bytesRead));
       }
     } finally {
@@ -101,7 +101,7 @@ async function copyContents(from: string, to: string): Promise<void> {
 async function copySnapshot(from: string, to: string): Promise<void> {
   await mkdir(to, DIRECTORY_MODE);
   for (const name of SNAPSHOT_FILES) await copyContents(join(from, name), join(to, name));
-  await syncTree(to);
+  await syncDirectory(to);
   await syncDirectory(dirname(to));
 }
 

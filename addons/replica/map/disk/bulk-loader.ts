@@ -1,8 +1,8 @@
+import { SYNC_STEP_BYTES } from '../../../../internal/files/bulk-file.ts';
 import type { Pair, RecordKey } from './record-ranges.ts';
 import { checksumOf, type Records } from './records.ts';
 
-/** Thresholds for starting a write. The count is capped because queuing blocks the event loop. */
-const WRITE_BYTES = 8 * 2 ** 20;
+/** A write also starts at this many records, because queuing them blocks the event loop. */
 const WRITE_RECORDS = 20_000;
 
 function ignorePutError(): void {}
@@ -13,8 +13,8 @@ export class BulkLoader {
   #pairs: Pair[] = [];
   #sizeBytes = 0;
   /** Two reused buffers, for pending and in-flight records. Fresh allocations trigger full GCs. */
-  #slab = Buffer.allocUnsafeSlow(WRITE_BYTES);
-  #inFlightSlab = Buffer.allocUnsafeSlow(WRITE_BYTES);
+  #slab = Buffer.allocUnsafeSlow(SYNC_STEP_BYTES);
+  #inFlightSlab = Buffer.allocUnsafeSlow(SYNC_STEP_BYTES);
   /** The highest key in the file. */
   #highest: RecordKey = '';
   #lastWrite: Promise<void> = Promise.resolve();
@@ -39,7 +39,8 @@ export class BulkLoader {
 
   /** Resolves when more records may be added. A background thread writes the earlier ones. */
   async waitForCapacity(): Promise<void> {
-    if (this.#sizeBytes >= WRITE_BYTES || this.#pairs.length >= WRITE_RECORDS) await this.#write();
+    if (this.#sizeBytes >= SYNC_STEP_BYTES || this.#pairs.length >= WRITE_RECORDS)
+      await this.#write();
     // If all items are already in memory, nothing else would yield to the event loop.
     else await new Promise(setImmediate);
   }

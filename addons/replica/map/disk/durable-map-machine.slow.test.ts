@@ -1,5 +1,6 @@
 import { cp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -7,12 +8,14 @@ import { GENEROUS_MS, temporaryDirectory } from '../../../../dev/fixtures/real-w
 import { MapHarness } from '../../../../dev/fixtures/replica/map-harness.ts';
 import { SmallDisk } from '../../../../dev/processes/faults/small-disk.ts';
 import { msgpackCodec } from '../../../../internal/codec/msgpack-codec.ts';
+import { SYNC_STEP_BYTES } from '../../../../internal/files/bulk-file.ts';
 import { RaftError } from '../../../../internal/raft-error.ts';
 import { checkFreeSpace } from '../../../../store/data-files.ts';
 import { openLMDBFile } from '../../../../store/lmdb/lmdb-environment.ts';
 import { SnapshotCopy } from '../../commands/snapshot-format.ts';
 import { durableMap } from './durable-map.ts';
 import { DurableMapMachine } from './durable-map-machine.ts';
+import { Records } from './records.ts';
 
 vi.mock('../../../../store/data-files.ts', { spy: true });
 
@@ -67,6 +70,17 @@ describe('a durable map whose file is deleted or replaced', () => {
     await replace(join(directory, 'staged.mdb'));
     await expect(machine.swap(null)).rejects.toEqual(withCode('ERR_STORE_WRITE'));
   });
+});
+
+it('stages a snapshot in transactions of about one sync step', async () => {
+  const { log, machine } = await openMap();
+  const value = 'a'.repeat(SYNC_STEP_BYTES / 32);
+  for (let key = 0; key < 3 * 32; key += 1) await log.apply({ set: [key, value] });
+  const write = vi.spyOn(Records.prototype, 'writeDirectly');
+  onTestFinished(() => write.mockRestore());
+  await machine.stage(Readable.from(machine.snapshot(), { highWaterMark: 0 }));
+  const sizes = write.mock.calls.map(([sizeBytes]) => sizeBytes);
+  expect(Math.round(Math.max(...sizes) / SYNC_STEP_BYTES)).toBe(1);
 });
 
 describe('a durable map transaction', () => {

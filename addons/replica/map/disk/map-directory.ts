@@ -182,7 +182,8 @@ export class MapDirectory {
     const path = join(this.#lock.path, `snapshot-${this.#scratchFiles}.mdb`);
     this.#lock.check();
     await checkFreeSpace(this.#lock.path);
-    const file = await openLMDBFile(path, true);
+    // The file need not be durable, but unsynced data would pile up and delay the log's writes.
+    const file = await openLMDBFile(path);
     return { file, remove: () => file.close().then(() => this.#remove(path)) };
   }
 
