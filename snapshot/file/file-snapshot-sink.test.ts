@@ -252,6 +252,23 @@ it('syncs a large snapshot in the background, and rejects close() if that sync f
   }
 });
 
+it('interrupts a large write, and those queued behind it, on cancel()', async () => {
+  const disk = new WatchedFileSystem();
+  const init = { fileSystem: disk, logger: silentLogger, chunkBytes: 10 };
+  const store = await FileSnapshotStore.open(base, 1, init);
+  const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
+  disk.failOn = () => {
+    void sink.cancel();
+    return false;
+  };
+  for (const write of [sink.write(new Uint8Array(1000)), sink.write(new Uint8Array(1000))]) {
+    await expect(write).rejects.toMatchObject({ code: 'ERR_SNAPSHOT_CLOSED' });
+  }
+  await sink.cancel();
+  expect(disk.calls.filter((call) => call === 'write state.bin')).toHaveLength(1);
+  expect([await readdir(join(base, 'snapshots')), disk.openHandles]).toEqual([[], 0]);
+});
+
 it('rejects close() if the final write fails', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);
