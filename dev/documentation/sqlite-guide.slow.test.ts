@@ -1,7 +1,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { SYNC_STEP_BYTES } from '../../internal/files/bulk-file.ts';
 import { quorateWithInput } from '../fixtures/admin/admin-cluster.ts';
+import { countUnsyncedBytes } from '../fixtures/unsynced-bytes.ts';
 import { guideProject, HAS_SQLITE, runNode } from './worker-guide-project.ts';
 
 /** Calls the FSM as a node would, so that each test controls the order of the calls. */
@@ -160,4 +162,14 @@ it('rejects SQL that would make servers diverge, but not names that resemble it'
     assert.equal(apply(fsm, "INSERT INTO readings (temp, date) VALUES (1, 'random()')").changes, 1);
     assert.equal(count(fsm), 1);
   `);
+});
+
+it.each(['restore', 'checkRestore'])('bounds the unsynced bytes of %s()', async (method) => {
+  const script = `
+    apply(fsm, 'INSERT INTO t (value) VALUES (zeroblob(${3 * SYNC_STEP_BYTES}))');
+    await fsm.${method}(await persist(fsm.snapshot()));
+  `;
+  const counts = await countUnsyncedBytes(cwd, ['--input-type=module', '--eval', PRELUDE + script]);
+  expect(counts.syncedBytes).toBeGreaterThanOrEqual(3 * SYNC_STEP_BYTES);
+  expect(counts.unsyncedBytes).toBeLessThanOrEqual(SYNC_STEP_BYTES);
 });

@@ -44,6 +44,10 @@ function* itemsOf(db, schema) {
   }
 }
 
+const SYNC_STEP_BYTES = 2 << 20;
+/** Estimates a row's size on disk. */
+const rowBytes = (row) => row.reduce((sum, value) => sum + 8 + (value?.length ?? 0), 0);
+
 /** Builds a new database from a dump and syncs it. */
 export async function load(file, items) {
   const db = new Database(file);
@@ -52,10 +56,17 @@ export async function load(file, items) {
       'PRAGMA journal_mode = MEMORY; PRAGMA fullfsync = ON; PRAGMA foreign_keys = OFF; BEGIN',
     );
     let insert;
+    let unsyncedBytes = 0;
     for await (const item of items) {
-      if (Array.isArray(item)) insert.run(item);
-      else if (item.startsWith('INSERT')) insert = db.prepare(item);
+      if (Array.isArray(item)) {
+        insert.run(item);
+        unsyncedBytes += rowBytes(item);
+      } else if (item.startsWith('INSERT')) insert = db.prepare(item);
       else db.exec(item);
+      if (unsyncedBytes < SYNC_STEP_BYTES) continue;
+      // Each commit syncs. A single large one would stall the Raft log on the same disk.
+      db.exec('COMMIT; BEGIN');
+      unsyncedBytes = 0;
     }
     db.exec('COMMIT');
   } catch (error) {
