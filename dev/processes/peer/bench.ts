@@ -1,5 +1,5 @@
 import process from 'node:process';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { tuneGC } from '../../../index.ts';
 import { customerEntry, newTypedCustomers } from './customers.ts';
 import type { PeerNode } from './node.ts';
@@ -7,6 +7,8 @@ import type { PeerOptions } from './options.ts';
 import type { Request } from './request.ts';
 
 const MICROSECONDS = 1e6;
+/** How long an open-loop generator may send overdue writes before the server gets to run. */
+const MAX_BURST_MS = 1;
 
 /** Runs closed-loop clients and returns each operation's latency in milliseconds. */
 async function closedLoop(
@@ -110,7 +112,8 @@ export function randomWrites({ raft }: PeerNode, request: Request): Promise<obje
 }
 
 /**
- * Measures latency from each write's scheduled send time.
+ * Measures latency from each write's scheduled send time, so a late write counts its delay. The
+ * generator shares the server's thread, and yields even while it is behind schedule.
  *
  * @param nextGap returns the time until the next write, as a multiple of the mean
  */
@@ -129,10 +132,14 @@ async function writeOnSchedule(
   };
   const writes: Promise<void>[] = [];
   let dueMs = performance.now();
-  for (let sent = 0; sent < total; sent += 1) {
-    while (performance.now() < dueMs) await sleep(1);
-    writes.push(write(dueMs));
-    dueMs += (nextGap() * 1000) / rate;
+  const isDue = (): boolean => writes.length < total && performance.now() >= dueMs;
+  while (writes.length < total) {
+    const burstEndMs = performance.now() + MAX_BURST_MS;
+    while (isDue() && performance.now() < burstEndMs) {
+      writes.push(write(dueMs));
+      dueMs += (nextGap() * 1000) / rate;
+    }
+    await (isDue() ? nextTurn() : sleep(1));
   }
   await Promise.all(writes);
   const sorted = Float64Array.from(timesMs).sort();
