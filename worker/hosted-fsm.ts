@@ -55,7 +55,7 @@ export class HostedFSM<Result> {
     return this.#queue.run('commands', async () => {
       const results: Result[] = [];
       for (const log of logs) {
-        if (this.#queue.isTurnOver) await this.#queue.yieldTurn();
+        if (this.#queue.isPauseDue) await this.#queue.pause();
         this.#admitCommand();
         try {
           const response = this.#applyOne(log);

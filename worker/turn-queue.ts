@@ -1,6 +1,6 @@
 import { RingBuffer } from '../internal/ring-buffer.ts';
 import type { Clock } from '../internal/time/clock.ts';
-import { TimeSlices } from '../internal/time/time-slicer.ts';
+import { SLICE_MS, TimeSlices } from '../internal/time/time-slicer.ts';
 
 /** Tasks that run in their order of arrival. A task never rejects. */
 type Lane = RingBuffer<() => Promise<void>>;
@@ -14,7 +14,8 @@ class Phase {
 
 /**
  * Gives tasks exclusive access to an FSM. Commands and calls wait in separate lanes, which take
- * turns of one time slice, so that a backlog in one lane does not starve the other.
+ * turns, so that a backlog in one lane does not starve the other. A turn lasts one time slice, plus
+ * the time by which the other lane has just overrun its own turn.
  */
 export class TurnQueue {
   readonly #clock: Clock;
@@ -22,15 +23,22 @@ export class TurnQueue {
   #current = new Phase();
   #newest = this.#current;
   #isRunning = false;
+  /** Infinite while the queue is idle, because idle time is not an overrun. */
+  #turnEndMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#slices = new TimeSlices(clock);
   }
 
-  /** True if the running task has used up its lane's turn. */
-  get isTurnOver(): boolean {
-    return this.#slices.isDue;
+  /** True if the running task should call {@link pause}. */
+  get isPauseDue(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    return this.#slices.isDueAt(nowMs) || nowMs >= this.#turnEndMs;
+  }
+
+  get #isTurnOver(): boolean {
+    return this.#clock.monotonicMs() >= this.#turnEndMs;
   }
 
   /** Runs `work` after the earlier tasks of its lane. */
@@ -45,11 +53,12 @@ export class TurnQueue {
     return this.#enqueue(own.commands, work);
   }
 
-  /** Pauses a task of the command lane, and gives a turn to the event loop and to the calls. */
-  async yieldTurn(): Promise<void> {
+  /** Pauses a task of the command lane for the event loop and, if its turn is over, for the calls. */
+  async pause(): Promise<void> {
     await this.#slices.next();
+    if (!this.#isTurnOver) return;
     await this.#takeTurn(this.#current.calls);
-    this.#slices.restart();
+    this.#startTurn();
   }
 
   #addPhase(): Phase {
@@ -75,15 +84,23 @@ export class TurnQueue {
       }
     }
     this.#isRunning = false;
+    this.#turnEndMs = Number.POSITIVE_INFINITY;
+  }
+
+  #startTurn(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const overrunMs = Math.max(nowMs - this.#turnEndMs, 0);
+    this.#turnEndMs = nowMs + SLICE_MS + overrunMs;
+    this.#slices.restart();
   }
 
   async #takeTurn(lane: Lane): Promise<void> {
-    this.#slices.restart();
+    this.#startTurn();
     for (let task = lane.shift(); task !== undefined; task = lane.shift()) {
       await task();
       // Let the response be sent before the next task, which may block the thread.
       await new Promise<void>((resume) => this.#clock.afterIO(resume));
-      if (this.isTurnOver) return;
+      if (this.#isTurnOver) return;
     }
   }
 }

@@ -15,7 +15,7 @@ export const workerFSMMutants: readonly Mutant[] = [
     name: 'thread-lane-keeps-turn',
     title: 'a backlog of calls or commands starves the other lane',
     file: 'worker/turn-queue.ts',
-    find: 'if (this.isTurnOver) return;',
+    find: 'if (this.#isTurnOver) return;',
     replace: '',
     search: 'raft',
     test: 'worker/hosted-fsm.test.ts',

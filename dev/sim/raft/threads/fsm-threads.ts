@@ -52,7 +52,7 @@ export class FSMThreads {
     node.world.write?.(node.id, 'runs its FSM in a thread');
     // A thread cannot block the node's event loop.
     fsm.blockInRestore = null;
-    const monitor = new ThreadMonitor(node, (event) => {
+    const monitor = new ThreadMonitor(node, process, (event) => {
       node.world.write?.(node.id, event);
       this.counts.set(event, (this.counts.get(event) ?? 0) + 1);
     });

@@ -1,3 +1,4 @@
+import type { Clock } from '../../../../internal/time/clock.ts';
 import { SLICE_MS } from '../../../../internal/time/time-slicer.ts';
 import { hasCode } from '../../../../raft/errors.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
@@ -23,28 +24,34 @@ export type ThreadEvent = (typeof threadEvents)[number];
 
 /** How long a call takes. */
 export const CALL_MS = 1;
-/** The calls that fit into one turn, plus one for rounding. */
-const MAX_CALLS_PER_TURN = SLICE_MS / CALL_MS + 1;
+/** The least time that a slow command takes. */
+export const SLOW_COMMAND_MS = SLICE_MS + 1;
 
 /**
- * Checks when the FSM in one simulated thread is called. Fairness is measured in work instead of
- * time, because the process can be paused.
+ * Checks when the FSM in one simulated thread is called. How much of its turn a lane has used is
+ * measured in work instead of time, because the process can be paused.
  */
 export class ThreadMonitor {
   readonly record: (event: ThreadEvent) => void;
   readonly #node: SimNode;
+  readonly #clock: Clock;
   /** The requests that have reached the thread, and that it has not answered. */
   #openBatches = 0;
   #openCalls = 0;
   /** The work that one side has started while the other side has waited without progress. */
   #callsInARow = 0;
   #slowCommandsInARow = 0;
+  /** The lane that was active last, and the longest turn that it may be entitled to. */
+  #turn = { lane: 'commands', limitMs: SLICE_MS };
+  #lastStartMs: number;
   #running: string | null = null;
   #isStopping = false;
   #isClosed = false;
 
-  constructor(node: SimNode, record: (event: ThreadEvent) => void) {
+  constructor(node: SimNode, clock: Clock, record: (event: ThreadEvent) => void) {
     this.#node = node;
+    this.#clock = clock;
+    this.#lastStartMs = clock.monotonicMs();
     this.record = record;
   }
 
@@ -59,6 +66,7 @@ export class ThreadMonitor {
       throw error;
     } finally {
       this.#openBatches -= 1;
+      this.#noteTurn('commands');
       this.#callsInARow = 0;
     }
   }
@@ -87,26 +95,45 @@ export class ThreadMonitor {
     }
   }
 
-  /** @param isSlow true if the command takes longer than a turn */
+  /** @param isSlow true if the command takes longer than a time slice */
   commandStarts(isSlow: boolean): void {
     if (this.#isStopping) this.violated('threads-stop', 'starts a command that it should drop');
+    this.#taskStarts('commands');
     this.#callsInARow = 0;
     if (!isSlow) return;
     this.record('slow command');
     if (this.#openCalls === 0) return;
     this.record('slow command while calls wait');
+    if (this.#slowCommandsInARow * SLOW_COMMAND_MS > this.#turn.limitMs) {
+      this.violated('threads-take-turns', 'starves its calls');
+    }
     this.#slowCommandsInARow += 1;
-    if (this.#slowCommandsInARow > 1) this.violated('threads-take-turns', 'starves its calls');
+  }
+
+  snapshotStarts(): void {
+    this.#taskStarts('commands');
   }
 
   callStarts(): void {
+    this.#taskStarts('calls');
     this.#slowCommandsInARow = 0;
     if (this.#openBatches === 0) return;
     if (this.#callsInARow === 0) this.record('call while commands wait');
-    this.#callsInARow += 1;
-    if (this.#callsInARow > MAX_CALLS_PER_TURN) {
+    if (this.#callsInARow * CALL_MS > this.#turn.limitMs) {
       this.violated('threads-take-turns', 'starves its commands');
     }
+    this.#callsInARow += 1;
+  }
+
+  #taskStarts(lane: 'commands' | 'calls'): void {
+    this.#noteTurn(lane);
+    this.#lastStartMs = this.#clock.monotonicMs();
+  }
+
+  /** A new turn may exceed one slice by at most the time since the other lane's last task began. */
+  #noteTurn(lane: 'commands' | 'calls'): void {
+    if (lane === this.#turn.lane) return;
+    this.#turn = { lane, limitMs: SLICE_MS + this.#clock.monotonicMs() - this.#lastStartMs };
   }
 
   restoreArrives(): void {

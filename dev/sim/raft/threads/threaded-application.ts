@@ -11,7 +11,7 @@ import {
   type SupervisedCluster,
 } from '../../../../testing/sim/world/supervised-cluster.ts';
 import { SimWorkerFSM } from './sim-worker-fsm.ts';
-import { CALL_MS, type ThreadMonitor } from './thread-monitor.ts';
+import { CALL_MS, SLOW_COMMAND_MS, type ThreadMonitor } from './thread-monitor.ts';
 
 /** The share of commands that take longer than a turn. One is drawn for each process. */
 const SLOW_SHARES = [0, 0.03, 0.3] as const;
@@ -64,7 +64,10 @@ export class ThreadedApplication {
     const { fsm, monitor } = this.#parts;
     const watched: FSM & { close(): Promise<void> } = {
       apply: (log) => this.#runCommand('apply()', () => fsm.apply(log)),
-      snapshot: () => monitor.exclusively('snapshot()', () => fsm.snapshot()),
+      snapshot: () => {
+        monitor.snapshotStarts();
+        return monitor.exclusively('snapshot()', () => fsm.snapshot());
+      },
       checkRestore: () => fsm.checkRestore(),
       restore: (reader) => {
         this.#restoresStarted += 1;
@@ -86,7 +89,7 @@ export class ThreadedApplication {
     return monitor.exclusively<T>(method, async () => {
       if (isSlow) {
         this.#maybeStop();
-        await process.sleep(randomInteger(random, SLICE_MS + 1, 3 * SLICE_MS));
+        await process.sleep(randomInteger(random, SLOW_COMMAND_MS, 3 * SLICE_MS));
       }
       return await apply();
     });
