@@ -7,6 +7,7 @@ import { asError, throwIfError } from '../../errors.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
 import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
+import type { StallWatch } from './stall-watch.ts';
 
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
 class WriteTracker {
@@ -85,6 +86,7 @@ export async function persistInto(
   sink: SnapshotSink,
   snapshot: FSMSnapshot,
   signal?: AbortSignal,
+  stalls?: StallWatch,
 ): Promise<void> {
   const ends: string[] = [];
   const writes = new WriteTracker();
@@ -92,11 +94,17 @@ export async function persistInto(
   // These methods are own properties, so the FSM can wrap the sink with spread or spy on it.
   const watched: SnapshotSink = {
     id: () => sink.id(),
-    write: (chunk) =>
-      writes.track(() => (signal?.aborted ? Promise.reject(signal.reason) : sink.write(chunk))),
+    write(chunk) {
+      const result = writes.track(() =>
+        signal?.aborted ? Promise.reject(signal.reason) : sink.write(chunk),
+      );
+      stalls?.sinkReturned(result);
+      return result;
+    },
     close() {
       ends.push('close');
       closed ??= writes.end().then(() => sink.close());
+      stalls?.sinkReturned(closed);
       return closed;
     },
     cancel() {

@@ -15,6 +15,7 @@ import {
 import { type Reason, reasonOf } from '../../failure.ts';
 import { SettableFuture, type SnapshotFuture } from '../../future.ts';
 import type { SnapshotFailure } from '../../node-status.ts';
+import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { ClosableReader } from '../../ports/snapshot.ts';
 import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { SnapshotBuilder } from '../../ports/snapshot-builder.ts';
@@ -26,13 +27,19 @@ import type { FullSnapshots } from './full-snapshots.ts';
 import { persistInto } from './persist.ts';
 import { type CapturedState, runBuild } from './snapshot-build.ts';
 import { configurationAt, findConfigurationAt } from './snapshot-configuration.ts';
+import { StallWatch } from './stall-watch.ts';
 
-/** A warning is logged if taking a snapshot blocks commands for this long. */
+/** A warning is logged if taking a snapshot blocks commands or the event loop for this long. */
 const SLOW_SNAPSHOT_MS = 250;
 const SLOW_SNAPSHOT =
+  'taking a snapshot blocked commands: keep FSM.snapshot() fast, and encode the state in a ' +
+  'persist() that yields or runs in a worker thread; see docs/guides/worker-threads.md';
+const SLOW_TYPED_SNAPSHOT =
   'taking a snapshot blocked commands: declare immutableItems on a state machine whose items ' +
-  'never change, or encode in FSMSnapshot.persist(); see ' +
-  'docs/guides/replicas.md#snapshotting-a-large-state';
+  'never change; see docs/guides/replicas.md#snapshotting-a-large-state';
+const SLOW_PERSIST =
+  'the event loop was blocked during FSMSnapshot.persist(), which can cause an election: if ' +
+  'persist() encodes a large state, see docs/guides/worker-threads.md';
 /** The warning that precedes every fallback from a snapshot builder. */
 export const BUILD_FAILED = 'snapshot worker failed, falling back to a snapshot on the main thread';
 
@@ -262,19 +269,38 @@ export class SnapshotLoop {
   }
 
   async #snapshotLiveFSM(): Promise<string> {
-    const { node, stopSignal } = this.#context;
+    const { node, stopSignal, capabilities } = this.#context;
     const captured = await this.#fsm.takeSnapshot();
     try {
       if (captured.blockedMs >= SLOW_SNAPSHOT_MS && this.#builder === null) {
-        node.logger.warn({ ms: Math.round(captured.blockedMs) }, SLOW_SNAPSHOT);
+        const message = capabilities.slicer === null ? SLOW_SNAPSHOT : SLOW_TYPED_SNAPSHOT;
+        node.logger.warn({ ms: Math.round(captured.blockedMs) }, message);
       }
       return await this.#store(captured, stopSignal, (sink) =>
         performStep('ERR_SNAPSHOT', 'failed to persist snapshot', () =>
-          persistInto(sink, captured.snapshot, stopSignal),
+          this.#persist(sink, captured.snapshot),
         ),
       );
     } finally {
       await captured.snapshot.release();
+    }
+  }
+
+  /** Warns about a stall only if `persist` is the application's own, and runs on this thread. */
+  async #persist(sink: SnapshotSink, snapshot: FSMSnapshot): Promise<void> {
+    const { node, clock, stopSignal, capabilities } = this.#context;
+    const { thread, slicer, databases } = capabilities;
+    if (thread !== null || slicer !== null || databases !== null) {
+      return persistInto(sink, snapshot, stopSignal);
+    }
+    const stalls = new StallWatch(clock, stopSignal);
+    try {
+      await persistInto(sink, snapshot, stopSignal, stalls);
+    } finally {
+      const stallMs = stalls.stop();
+      if (stallMs >= SLOW_SNAPSHOT_MS && !stopSignal.aborted) {
+        node.logger.warn({ ms: Math.round(stallMs) }, SLOW_PERSIST);
+      }
     }
   }
 
