@@ -44,7 +44,7 @@ function* itemsOf(db, schema) {
   }
 }
 
-const SYNC_STEP_BYTES = 2 << 20;
+const SYNC_STEP_BYTES = 3 << 20;
 /** Estimates a row's size on disk. */
 const rowBytes = (row) => row.reduce((sum, value) => sum + 8 + (value?.length ?? 0), 0);
 

@@ -4,7 +4,7 @@ import type { WritableFile } from './file-system.ts';
  * A bulk write syncs after each step of this size. A log append on the same disk waits behind the
  * data that is being synced, so larger steps add latency. Smaller steps need more cache flushes.
  */
-export const SYNC_STEP_BYTES = 2 * 2 ** 20;
+export const SYNC_STEP_BYTES = 3 * 2 ** 20;
 
 /**
  * Syncs a large file in steps. The next step is written while the previous one is being synced, and
