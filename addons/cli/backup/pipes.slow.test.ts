@@ -27,14 +27,21 @@ async function withShell() {
   return { cwd, pipe: join(cwd, 'pipe'), shell };
 }
 
+/** Rejects as soon as a command fails, because the other end of its FIFO would wait forever. */
+async function expectSuccess(...args: string[]): Promise<void> {
+  const { code, err } = await quorate(...args);
+  expect(code, err).toBe(0);
+}
+
 it.runIf(isLinux)('streams backups through pipes and reports a full disk in one line', async () => {
   const cluster = await replicaCluster();
   const address = cluster.addresses[await cluster.leader()];
   const { cwd, pipe, shell } = await withShell();
-  const through = (...args: string[]) =>
-    Promise.all([quorate('backup', address, pipe), quorate(...args)]);
-  expect(await through('inspect', pipe)).toMatchObject([{ code: 0 }, { code: 0 }]);
-  expect(await through('restore', pipe, join(cwd, 'a'))).toMatchObject([{ code: 0 }, { code: 0 }]);
+  await Promise.all([expectSuccess('backup', address, pipe), expectSuccess('inspect', pipe)]);
+  await Promise.all([
+    expectSuccess('backup', address, pipe),
+    expectSuccess('restore', pipe, join(cwd, 'a')),
+  ]);
   expect(await quorate('backup', address, '/dev/full')).toEqual({ code: 2, out: '', err: FULL });
 
   expect(await shell(`q backup ${address} /dev/fd/1 > file`)).toMatch(
