@@ -169,8 +169,7 @@ export interface Config {
    *
    * Raising it does not delay failover. After ten election timeouts or 10 seconds, whichever is
    * longer, the node logs a warning, and a leader steps down if there is another voter (raft#503).
-   * Both limits are ten times as long for creating and closing a snapshot that the node installs or
-   * restores.
+   * Both limits are ten times as long for closing a snapshot that the node installs or restores.
    */
   diskTimeout?: number;
   /**

@@ -97,7 +97,7 @@ const MIN_STALL_TIMEOUT_MS = 10_000;
 /** The default disk timeout, in stall timeouts. It outlasts a volume snapshot's freeze. */
 const DISK_STALL_TIMEOUTS = 6;
 
-/** The stall after which a snapshot transfer is aborted, or a leader's disk makes it step down. */
+/** How long a stall may last before a snapshot transfer is aborted or a leader steps down. */
 export function stallTimeoutMs(config: Config): number {
   return Math.max(MIN_STALL_TIMEOUT_MS, STALL_ELECTION_TIMEOUTS * config.electionTimeout);
 }
