@@ -169,7 +169,8 @@ export interface Config {
    *
    * Raising it does not delay failover. After ten election timeouts or 10 seconds, whichever is
    * longer, the node logs a warning, and a leader steps down if there is another voter (raft#503).
-   * Both limits are ten times as long for closing a snapshot that the node installs or restores.
+   * Closing a snapshot that the node installs or restores may take ten times as long before the node
+   * steps down or stops.
    */
   diskTimeout?: number;
   /**

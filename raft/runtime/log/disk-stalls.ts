@@ -39,7 +39,8 @@ export function newStallListener(context: NodeContext): StallListener {
       log((logger) => logStall(logger, operation));
       context.post({ kind: 'diskState', isStalled: true });
       const { leadership } = node;
-      if (leadership !== null) context.stepPeer({ kind: 'diskStalled', leadership });
+      if (leadership === null || operation.waitedMs < operation.stepDownMs) return;
+      context.stepPeer({ kind: 'diskStalled', leadership });
     },
     onResumed() {
       log((logger) => logger.info({}, 'disk operations are no longer stalled'));

@@ -16,8 +16,8 @@ export interface WatchedOperation {
   /** A description, for the error when it times out. */
   readonly what: string;
   readonly timeoutMs: number;
-  /** The wait after which the operation counts as stalled. */
-  readonly stallMs: number;
+  /** The wait after which a leader steps down. */
+  readonly stepDownMs: number;
   /** The start of the timeout, moved forward by any time that does not count toward it. */
   sinceMs: number;
   /** Time spent waiting for the disk or the thread pool, as of the latest tick. */
@@ -77,18 +77,19 @@ export class Watchdog {
 
   /** See `NodeStatus.diskStall`. It appears early, so that it precedes the loss of a leader. */
   get stall(): DiskStall | null {
-    for (const { what, waitedMs, stallMs } of this.#pending) {
-      if (waitedMs >= stallMs / 2) return { operation: what, durationMs: Math.round(waitedMs) };
+    for (const { what, waitedMs } of this.#pending) {
+      if (waitedMs >= this.#stallMs / 2)
+        return { operation: what, durationMs: Math.round(waitedMs) };
     }
     return null;
   }
 
-  /** @param factor multiplies the operation's timeout and its stall threshold */
+  /** @param factor multiplies the operation's `timeoutMs` and `stepDownMs` */
   begin(what: string, factor = 1): WatchedOperation {
     const watched = {
       what,
       timeoutMs: factor * this.#timeoutMs,
-      stallMs: factor * this.#stallMs,
+      stepDownMs: factor * this.#stallMs,
       sinceMs: this.#clock.monotonicMs(),
       waitedMs: 0,
       queuedMs: 0,
@@ -185,7 +186,7 @@ export class Watchdog {
       if (ageMs >= watched.timeoutMs) return this.#onExpired(watched, ageMs);
       nextMs = Math.min(nextMs, watched.timeoutMs - ageMs);
       watched.waitedMs = ageMs + watched.queuedMs;
-      if (watched.waitedMs - watched.reportedMs < watched.stallMs) continue;
+      if (watched.waitedMs - watched.reportedMs < this.#stallMs) continue;
       watched.reportedMs = watched.waitedMs;
       this.#listener?.onStalled(watched);
     }

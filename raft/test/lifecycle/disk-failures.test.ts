@@ -97,7 +97,7 @@ describe('a leader whose snapshot store hangs', () => {
         return Object.assign(super.create(...args), { close: gate.pass });
       }
     }
-    const { nodes, time, raft, others } = await startWithLeader(3, () => ({
+    const { nodes, time, leader, raft, others } = await startWithLeader(3, () => ({
       snaps: new HangingSnapshots(),
       config: { diskTimeout: 300 },
     }));
@@ -111,6 +111,7 @@ describe('a leader whose snapshot store hangs', () => {
     );
     await time.pass(2000);
     expect(raft.state()).toBe(RaftState.Leader);
+    expect(leader.lines.join()).toMatch('disk operation is stalled');
     await time.until(() => raft.state() === RaftState.Shutdown, 'it stops', 2000);
     expect(raft.fatal).toMatchObject({
       code: 'ERR_STORE_TIMEOUT',
