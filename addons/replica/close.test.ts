@@ -40,6 +40,21 @@ describe('closing a replica', () => {
     });
   });
 
+  it('reports a failure even if a hung disk keeps the store from closing', async () => {
+    const replicas = new SimulatedReplicas({ seed: 1, ids: ['a'], machine: () => new Register() });
+    const a = replicas.get('a');
+    const openStore = a.host.openStore.bind(a.host);
+    vi.spyOn(a.host, 'openStore').mockImplementation(async (process) =>
+      Object.assign(await openStore(process), { close: () => new Promise<void>(() => {}) }),
+    );
+    replicas.start();
+    await replicas.allReady();
+    a.disk.nextFault = 'hang';
+    await replicas.call(a, async ({ raft }) => void raft?.barrier());
+    await replicas.until('the replica to stop', () => a.node?.isLive === false, 81_000);
+    expect(await a.replica?.stopped).toMatchObject({ code: 'ERR_STORE_TIMEOUT' });
+  });
+
   it('transfers leadership before closing', async () => {
     const replicas = await startCluster();
     const leader = replicas.replicas.find(isLeader);

@@ -14,6 +14,7 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { systemRandom } from '../../internal/random.ts';
 import { captureAsyncContext } from '../../internal/time/async-context.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
+import { resolvesWithin } from '../../internal/time/wait.ts';
 import { asError, failureOf, inConfiguration } from '../../raft/internal.ts';
 import { isDisklessWorker } from '../admin/diskless-workers.ts';
 import type { AdminServer } from '../admin/requests/admin-server.ts';
@@ -52,6 +53,8 @@ import { writeTicks } from './time/ticker.ts';
 
 /** How long `close()` waits for in-flight commands. */
 const DRAIN_TIMEOUT_MS = 500;
+/** How long a replica that has failed waits for its stores to close. */
+const STORE_CLOSE_TIMEOUT_MS = 10_000;
 const READ_RETRY_MS = 20;
 
 /** The components that admin requests act on. */
@@ -506,12 +509,18 @@ export class ReplicaRunner {
     if (error !== null) this.#logger.error({ error }, 'failed to shut down the Raft node');
     await this.#peerServer.close();
     await this.#peerRequests.close();
+    const closing = this.#closeStores();
+    // The disk may be hung, and the application must still learn of the failure so that it can exit.
+    await (cause === null ? closing : resolvesWithin(this.clock, STORE_CLOSE_TIMEOUT_MS, closing));
+    this.#isStopped = true;
+    this.#end.resolve(cause);
+  }
+
+  async #closeStores(): Promise<void> {
     try {
       await this.#parts.closeStores();
     } catch (error) {
       this.#logger.error({ error: asError(error) }, 'failed to close the stores');
     }
-    this.#isStopped = true;
-    this.#end.resolve(cause);
   }
 }
