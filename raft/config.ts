@@ -169,8 +169,7 @@ export interface Config {
    *
    * Raising it does not delay failover. After ten election timeouts or 10 seconds, whichever is
    * longer, the node logs a warning, and a leader steps down if there is another voter (raft#503).
-   * Closing a snapshot that the node installs or restores may take ten times as long before the node
-   * steps down or stops.
+   * Writing a snapshot that the node installs or restores has ten times the timeout.
    */
   diskTimeout?: number;
   /**

@@ -130,7 +130,7 @@ export class NodeState {
   noElectionWarning: string | null = null;
   /** The known leader's last heartbeat announced a restore, which may block its event loop. */
   isLeaderRestoring = false;
-  /** A store operation is stalled, so this server would have to step down if it were elected. */
+  /** A store operation is stalled, so this server neither campaigns nor grants pre-votes. */
   isDiskStalled = false;
   /** The last leader declared dead by fast failover. */
   deadLeader: DeadLeader | null = null;

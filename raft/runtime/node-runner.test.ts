@@ -236,7 +236,7 @@ describe('fail-stop behavior', () => {
       throw new Error('bad sector');
     };
     const future = leader.raft.apply(utf8('x'));
-    await time.until(() => victim.raft.state() === RaftState.Shutdown, 'it has stopped');
+    await time.until(() => victim.raft.state() === RaftState.Shutdown, 'it has stopped', 61_000);
     expect(victim.raft.fatal?.message).toMatch(how === 'hangs' ? /timed out/ : 'bad');
     const rest = nodes.nodes.filter((node) => node !== victim);
     expect(await time.error(victim.raft.apply(utf8('y')))).toBe(ErrRaftShutdown);

@@ -230,7 +230,7 @@ export class NodeRunner implements NodeContext {
     this.#runGuarded(() => {
       this.#failure = failureOf(error, this.clock);
     });
-    this.#shutdownInBackground();
+    void this.shutdown();
     this.#runGuarded(() => this.node.logger.error({ error }, 'node failed, shutting down'));
   };
 
@@ -243,7 +243,13 @@ export class NodeRunner implements NodeContext {
     if (this.#stopping !== null) return this.#stopping;
     this.#stopping = this.#runInNodeContext(() => this.#stop());
     const end = (): void => this.#ended.resolve(this.#fatal);
-    this.#stopping.then(end, end);
+    this.#stopping.then(end, (error: unknown) => {
+      // Log first, because the application may exit as soon as the node has ended.
+      this.#runGuarded(() =>
+        this.node.logger.error({ error: asError(error) }, 'failed to shut down cleanly'),
+      );
+      end();
+    });
     return this.#stopping;
   }
 
@@ -385,22 +391,14 @@ export class NodeRunner implements NodeContext {
     if (!this.#isStopped) void this.#observe({ kind: 'RaftState', state: RaftState.Follower });
   }
 
-  #shutdownInBackground(): void {
-    this.shutdown().catch((error: unknown) => {
-      this.#runGuarded(() =>
-        this.node.logger.error({ error: asError(error) }, 'failed to shut down cleanly'),
-      );
-    });
-  }
-
   /**
    * Stops after the FSM has applied all committed entries, so that the call that removed this
    * server gets its result.
    */
   #stopWhenApplied(): void {
     const pending = this.fsm.untilFinished(this.node.lastApplied);
-    if (pending === undefined) return this.#shutdownInBackground();
-    const stop = (): void => this.#shutdownInBackground();
+    if (pending === undefined) return void this.shutdown();
+    const stop = (): void => void this.shutdown();
     resolvesWithin(this.clock, SHUTDOWN_TIMEOUT_MS, pending).then(stop, stop);
   }
 

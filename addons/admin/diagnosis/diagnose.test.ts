@@ -86,6 +86,10 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     'AT RISK disk-stalled:c',
     { a: lags(false, 'c') },
   ],
+  'an apply that waits for a stalled disk': [
+    { b: { ...STALLED, applyLagMs: 1e4, fsmIndex: 1 } },
+    'AT RISK disk-stalled:b',
+  ],
   'stalled disks everywhere': [
     { all: STALLED, a: LEADERLESS },
     'DOWN disk-stalled:a disk-stalled:b disk-stalled:c',

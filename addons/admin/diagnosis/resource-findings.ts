@@ -158,8 +158,8 @@ export function resourceProblems(
 ): (Problem | null)[] {
   return [
     crashLoop(status),
-    stalledDisk(status),
-    slowApply(status),
+    // A state machine that uses the disk stalls with it.
+    stalledDisk(status) ?? slowApply(status),
     lowDisk(status, healthCheck?.diskFullInMs ?? null),
     failingSnapshots(status, address),
     expiringCertificate(status, timeMs),

@@ -221,3 +221,12 @@ describe('RequestPreVote handler', () => {
     expect(singleEffect(out, 'reply').reply).toMatchObject({ granted: true, term: 1 });
   });
 });
+
+it('rejects pre-votes for as long as the disk is stalled', () => {
+  const node = newNode({ log: [1], currentTerm: 1 });
+  for (const isStalled of [true, false]) {
+    step(node, { kind: 'diskState', isStalled });
+    const out = requestPreVote(node, 'b', { term: 2, lastLogIndex: 1, lastLogTerm: 1 });
+    expect(singleEffect(out, 'reply').reply).toMatchObject({ granted: !isStalled });
+  }
+});

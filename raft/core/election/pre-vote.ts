@@ -38,6 +38,8 @@ function shouldGrantPreVote(node: NodeState, request: RequestPreVoteRequest, now
     return reject({ from }, `${REJECTING} node is not a voter`);
   }
   if (!isUpToDate(node, request, from, REJECTING)) return false;
+  // The candidate would start an election, and then wait for a vote that cannot be persisted.
+  if (node.isDiskStalled) return reject({ from }, `${REJECTING} our disk is stalled`);
   const last = lastEntryOf(node);
   const isEqual = last.term === request.lastLogTerm && last.index === request.lastLogIndex;
   if (isEqual && id > node.self.id && hasRecentPreVote(node, now)) {

@@ -84,12 +84,11 @@ export class Watchdog {
     return null;
   }
 
-  /** @param factor multiplies the operation's `timeoutMs` and `stepDownMs` */
-  begin(what: string, factor = 1): WatchedOperation {
+  begin(what: string, timeoutFactor = 1, stepDownFactor = timeoutFactor): WatchedOperation {
     const watched = {
       what,
-      timeoutMs: factor * this.#timeoutMs,
-      stepDownMs: factor * this.#stallMs,
+      timeoutMs: timeoutFactor * this.#timeoutMs,
+      stepDownMs: stepDownFactor * this.#stallMs,
       sinceMs: this.#clock.monotonicMs(),
       waitedMs: 0,
       queuedMs: 0,
@@ -115,8 +114,16 @@ export class Watchdog {
   }
 
   /** Watches one step of writing a snapshot, which may have to sync all earlier data. */
-  async watchSnapshotStep<T>(what: string, step: MaybePromise<T>): Promise<T> {
-    const watched = this.begin(what, SNAPSHOT_TIMEOUT_FACTOR);
+  watchSnapshotStep<T>(what: string, step: MaybePromise<T>): Promise<T> {
+    return this.#endAfter(this.begin(what, SNAPSHOT_TIMEOUT_FACTOR), step);
+  }
+
+  /** Watches one step of copying a snapshot. A leader can still step down safely at this stage. */
+  watchSnapshotCopy<T>(what: string, step: MaybePromise<T>): Promise<T> {
+    return this.#endAfter(this.begin(what, SNAPSHOT_TIMEOUT_FACTOR, 1), step);
+  }
+
+  async #endAfter<T>(watched: WatchedOperation, step: MaybePromise<T>): Promise<T> {
     try {
       return await step;
     } finally {
@@ -199,5 +206,5 @@ export class Watchdog {
 
 /** The error for a store that did not respond while the process was running. */
 export function storeTimeoutError(what: string, ageMs: number): RaftError {
-  return new RaftError('ERR_STORE_TIMEOUT', `${what} timed out after ${ageMs} ms`);
+  return new RaftError('ERR_STORE_TIMEOUT', `${what} timed out after ${Math.round(ageMs)} ms`);
 }

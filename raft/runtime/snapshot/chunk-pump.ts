@@ -29,14 +29,19 @@ export interface SenderLiveness {
  */
 export class ChunkPump {
   readonly #clock: Clock;
+  readonly #watchdog: Watchdog;
   readonly #stallTimeoutMs: number;
   readonly #sender: SenderLiveness | null;
   /** Rejects the current wait. */
   #abort: ((error: Error) => void) | null = null;
   #stopped: Error | null = null;
 
-  constructor({ clock, dependencies }: NodeContext, sender: SenderLiveness | null = null) {
+  constructor(
+    { clock, dependencies, watchdog }: NodeContext,
+    sender: SenderLiveness | null = null,
+  ) {
     this.#clock = clock;
+    this.#watchdog = watchdog;
     this.#stallTimeoutMs = stallTimeoutMs(dependencies.config);
     this.#sender = sender;
   }
@@ -60,11 +65,16 @@ export class ChunkPump {
       if (bytes > size) throw sizeMismatchError(size, bytes);
       // A sink waits for the disk, so one timeout for a huge chunk could expire despite progress.
       for (let offset = 0; offset < chunk.length; offset += SYNC_STEP_BYTES) {
-        const write = async () => sink.write(chunk.subarray(offset, offset + SYNC_STEP_BYTES));
-        await this.withTimeout(write(), 'the snapshot store');
+        const step = chunk.subarray(offset, offset + SYNC_STEP_BYTES);
+        await this.awaitStore('snapshot write', sink.write(step));
       }
     });
     if (bytes < size) throw sizeMismatchError(size, bytes);
+  }
+
+  /** Awaits a snapshot store call with a timeout. The node reports a stall until the call returns. */
+  awaitStore<T>(what: string, call: MaybePromise<T>): Promise<T> {
+    return this.withTimeout(this.#watchdog.watchSnapshotCopy(what, call), 'the snapshot store');
   }
 
   /** Calls `take` with every chunk, until the stream ends. Only reading can time out. */

@@ -226,7 +226,7 @@ export class UserRestores {
   async #create(effect: EffectOf<'writeRestore'>, pump: ChunkPump): Promise<SnapshotSink> {
     const creating = (async () => createSink(this.#context, effect))();
     try {
-      return await pump.withTimeout(creating, 'the snapshot store');
+      return await pump.awaitStore('snapshot create', creating);
     } catch (error) {
       // Cancels a sink that is created too late.
       void this.#tasks.add(creating.then((sink) => cancelSink(sink, this.#context.node.logger)));

@@ -3,6 +3,7 @@ import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { InmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import type { Config } from '../../config.ts';
 
 const DEFAULT_TIMEOUTS = {
@@ -69,6 +70,39 @@ describe('a stalled disk', () => {
       await nodes.close();
     },
   );
+
+  it('makes a leader step down if it stalls the copy of a backup', async () => {
+    const gate = new Gate();
+    class FrozenSnapshots extends InmemSnapshotStore {
+      override create(...args: Parameters<InmemSnapshotStore['create']>) {
+        return Object.assign(super.create(...args), { write: gate.pass, cancel: gate.pass });
+      }
+    }
+    const { nodes, time, leader, raft } = await startWithLeader(3, () => ({
+      snaps: new FrozenSnapshots(),
+      config: DEFAULT_TIMEOUTS,
+    }));
+    async function* backup() {
+      yield utf8('[]');
+    }
+    raft.restore({ version: 1, index: 1, size: 2 } as never, backup());
+    await time.pass(11_000);
+    expect([leader.isLeader, raft.fatal]).toEqual([false, null]);
+    expect(raft.status().diskStall).toMatchObject({ operation: 'snapshot write' });
+    gate.open();
+    await nodes.close();
+  });
+
+  it('logs that a shutdown is incomplete before `stopped` resolves', async () => {
+    const { time, leader, raft } = await start(1);
+    freeze(leader);
+    raft.apply(utf8('x'));
+    await time.pass(100);
+    raft.shutdown();
+    const logged = raft.stopped.then(() => leader.lines.join());
+    await time.pass(11_000);
+    expect(await logged).toMatch('failed to shut down cleanly');
+  });
 
   it('keeps a sole voter as leader, and fails none of its writes', async () => {
     const { nodes, time, leader, raft } = await start(1);

@@ -255,8 +255,11 @@ describe('a restore that fails', () => {
     injectFault(leader, disk);
     const error = await time.error(raft.restore(metaOf(NEW), bytesOf(NEW)));
     expect(error?.message).toBe(text);
-    await applyAll(cluster, leader, ['next']);
-    expect(leader.applied.at(-1)).toBe('next');
+    await time.pass(1000);
+    const next = await cluster.leader();
+    expect(next !== leader).toBe(text.includes('stalled'));
+    await applyAll(cluster, next, ['next']);
+    await time.until(() => leader.applied.at(-1) === 'next');
     disk.open();
     await cluster.close();
   });
