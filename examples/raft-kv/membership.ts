@@ -69,8 +69,10 @@ export async function admit(
   if (!isOurs && joiner.clusterID !== '') throw new Error(`${id} belongs to another cluster`);
 
   // The joiner may be running on a copy of a live member's data, so never move a member.
-  if (servers.some((server) => server.id === id && server.address !== joiner.raftAddress)) {
-    throw new Error(`${id} is a member at another address. Stop the joiner, and reset its data`);
+  const member = servers.find((server) => server.id === id);
+  if (member !== undefined && member.address !== joiner.raftAddress) {
+    const problem = `${id} is a member at ${member.address}, but advertises ${joiner.raftAddress}`;
+    throw new Error(`${problem}. If it is that member, restart it with --raft ${member.address}`);
   }
 
   const occupant = servers.find(({ address }) => address === joiner.raftAddress);

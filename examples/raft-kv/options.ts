@@ -1,6 +1,8 @@
 /** The command line. */
+import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { defaultConfig } from 'quorate';
+import type { TLSOptions } from 'quorate/transport';
 import { isAddress } from './input.ts';
 
 const USAGE = `usage: server.js [init] --data DIR --join HOST:PORT,... [options]
@@ -10,6 +12,7 @@ const USAGE = `usage: server.js [init] --data DIR --join HOST:PORT,... [options]
   --name   the prefix of this server's ID (default: node)
   --raft   this server's Raft address (default: 127.0.0.1:7001)
   --http   this server's HTTP address (default: 127.0.0.1:8001)
+  --tls-ca, --tls-cert, --tls-key  PEM files for mutual TLS on the Raft port, but not on HTTP
   --trailing-logs  the number of log entries to keep after a snapshot (default: 10240)`;
 
 export interface Options {
@@ -21,6 +24,14 @@ export interface Options {
   /** The HTTP addresses of the other servers. */
   readonly peers: readonly string[];
   readonly trailingLogs: number;
+  readonly tls: TLSOptions | null;
+}
+
+function readTLS(ca?: string, cert?: string, key?: string): TLSOptions | null {
+  if ((ca ?? cert ?? key) === undefined) return null;
+  if (!ca || !cert || !key) throw new Error('TLS requires --tls-ca, --tls-cert and --tls-key');
+  const serverName = 'server.raft.internal'; // Every member's certificate must contain this name.
+  return { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key), serverName };
 }
 
 /** Parses the command line, or prints the usage and exits. */
@@ -34,6 +45,9 @@ export function parseOptions(): Options {
         name: { type: 'string', default: 'node' },
         raft: { type: 'string', default: '127.0.0.1:7001' },
         http: { type: 'string', default: '127.0.0.1:8001' },
+        'tls-ca': { type: 'string' },
+        'tls-cert': { type: 'string' },
+        'tls-key': { type: 'string' },
         'trailing-logs': { type: 'string' },
       },
     });
@@ -59,6 +73,7 @@ export function parseOptions(): Options {
       httpAddress: values.http,
       peers,
       trailingLogs: Number(values['trailing-logs'] || defaultConfig().trailingLogs),
+      tls: readTLS(values['tls-ca'], values['tls-cert'], values['tls-key']),
     };
   } catch (error) {
     console.error(`${error}\n${USAGE}`);

@@ -95,7 +95,10 @@ it.each([
   ['is not joiner', { id: 'successor', clusterID: '', lastIndex: 0 }],
   ['belongs to another cluster', { id: 'joiner', clusterID: 'other', lastIndex: 2 }],
   ['has data of unknown origin', { id: 'joiner', clusterID: '', lastIndex: 1 }],
-  ['is a member at another address', { id: 'node1', clusterID: '', lastIndex: 0 }],
+  [
+    `is a member at ${servers.address('node1')}, but advertises 127.0.0.1:`,
+    { id: 'node1', clusterID: '', lastIndex: 0 },
+  ],
 ])('evicts no member for a server that %s', async (reason, status) => {
   const httpAddress = await freeAddress();
   const id = status.id === 'node1' ? (await servers.status('node1')).id : status.id;

@@ -14,7 +14,7 @@ import { serveAdmin } from 'quorate/admin';
 import { newLogger } from 'quorate/observer';
 import { newFileSnapshotStore } from 'quorate/snapshot';
 import { newLMDBStore } from 'quorate/store/lmdb';
-import { newTCPTransport } from 'quorate/transport';
+import { newTCPTransport, newTLSTransport, type TLSOptions } from 'quorate/transport';
 import { withSnapshotWorker } from 'quorate/worker';
 import { createApp } from './app.ts';
 import type { KeyValueFSM } from './fsm.ts';
@@ -33,16 +33,17 @@ const FSM_MODULE = new URL(`./fsm${extname(import.meta.url)}`, import.meta.url);
 /** A pino logger that does not block the node if its output is slow. */
 const logger = newLogger({ level: 'INFO' });
 
-async function openComponents({ name, directory, raftAddress, trailingLogs }: Options) {
+/** Advertises the address as it is written. With `null`, a host name would become an IP address. */
+async function openTransport(address: string, tls: TLSOptions | null) {
+  if (!tls) return await newTCPTransport(address, address, MAX_POOL, RPC_TIMEOUT_MS, logger);
+  const config = { maxPool: MAX_POOL, timeout: RPC_TIMEOUT_MS, logger };
+  return await newTLSTransport(address, address, tls, config);
+}
+
+async function openComponents({ name, directory, raftAddress, trailingLogs, tls }: Options) {
   const store = await newLMDBStore(join(directory, 'raft'));
   const snapshots = await newFileSnapshotStore(directory, RETAINED_SNAPSHOTS, logger);
-  const transport = await newTCPTransport(
-    raftAddress,
-    raftAddress,
-    MAX_POOL,
-    RPC_TIMEOUT_MS,
-    logger,
-  );
+  const transport = await openTransport(raftAddress, tls);
   const config: Config = {
     ...defaultConfig(),
     // The ID is stored with the data, so a server that loses its disk returns as a new server.
