@@ -1,45 +1,25 @@
-import { pipeline, Transform } from 'node:stream';
 import fastify, { type FastifyInstance } from 'fastify';
-import { limitedServer, validateRequest } from './http-guard.ts';
+import { MAX_CONNECTIONS, validateRequest } from './http-guard.ts';
 
-const CHUNK_BYTES = 16_384;
-
-/**
- * Merges small chunks into large ones. Fastify buffers every chunk until the body is complete, and
- * even a one-byte chunk costs 300 bytes of memory.
- */
-function coalesceChunks(): Transform {
-  let piece = Buffer.alloc(0);
-  let length = 0;
-  return new Transform({
-    transform(chunk: Buffer, _encoding, done) {
-      for (let at = 0; at < chunk.length; ) {
-        if (length === 0) piece = Buffer.allocUnsafe(CHUNK_BYTES);
-        const copied = chunk.copy(piece, length, at);
-        at += copied;
-        length = (length + copied) % CHUNK_BYTES;
-        if (length === 0) this.push(piece);
-      }
-      done();
-    },
-    flush: (done) => done(null, piece.subarray(0, length)),
-  });
-}
+/** A connection is closed if its request takes this long to arrive, or if it stalls this long. */
+const TIMEOUT_MS = 60_000;
 
 /**
- * Creates a Fastify app that rejects cross-site requests and bounds its clients' memory use.
+ * Creates a Fastify app that rejects cross-site requests and limits its connections.
  *
  * @param names allowed host names, in addition to IP addresses and `localhost`
  */
 export function guardedApp(names: readonly string[] = []): FastifyInstance {
-  const app = fastify({ serverFactory: limitedServer });
+  const app = fastify({
+    requestTimeout: TIMEOUT_MS,
+    connectionTimeout: TIMEOUT_MS,
+    // Reject a value of the wrong type instead of converting it.
+    ajv: { customOptions: { coerceTypes: false } },
+  });
+  app.server.maxConnections = MAX_CONNECTIONS;
   app.addHook('onRequest', async ({ method, headers }, reply) => {
     const error = validateRequest(method, headers, names);
     return error === null ? undefined : reply.code(403).send(`${error}\n`);
   });
-  // Errors propagate to Fastify through the returned stream.
-  app.addHook('preParsing', async (_request, _reply, body) =>
-    pipeline(body, coalesceChunks(), () => {}),
-  );
   return app;
 }

@@ -1,7 +1,5 @@
 import { once } from 'node:events';
 import net from 'node:net';
-import { text } from 'node:stream/consumers';
-import type { FastifyInstance } from 'fastify';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { guardedApp } from './guarded-app.ts';
 import { validateRequest } from './http-guard.ts';
@@ -62,71 +60,19 @@ describe('validateRequest with untrusted requests', () => {
   });
 });
 
-it('sets a connection limit and idle timeouts', () => {
+it('sets a connection limit and timeouts', () => {
   const { server } = guardedApp();
-  expect([server.maxConnections, server.timeout]).toEqual([256, 60_000]);
-  expect([server.requestTimeout, server.keepAliveTimeout]).toEqual([60_000, 60_000]);
+  expect(server).toMatchObject({ maxConnections: 2048, timeout: 60_000, requestTimeout: 60_000 });
 });
 
-async function connectTo(app: FastifyInstance): Promise<net.Socket> {
+it('keeps the connections of 500 clients alive', async () => {
+  const app = guardedApp();
   const { port } = new URL(await app.listen({ port: 0, host: '127.0.0.1' }));
-  const client = net.connect(Number(port), '127.0.0.1').on('error', () => {});
-  onTestFinished(async () => {
-    client.destroy();
-    await app.close();
-  });
-  return client;
-}
-
-it('coalesces a body that arrives byte by byte into a few chunks', async () => {
-  const app = guardedApp();
-  let pieces = 0;
-  app.addContentTypeParser('*', async (_request: unknown, body: NodeJS.ReadableStream) => {
-    const chunks: Buffer[] = [];
-    await once(
-      body.on('data', (chunk) => chunks.push(chunk)),
-      'end',
-    );
-    pieces = chunks.length;
-    return Buffer.concat(chunks).toString();
-  });
-  app.post('/', async ({ body }) => body);
-  const client = await connectTo(app);
-  const body = '0123456789'.repeat(4000);
-  const head =
-    'POST / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: chunked';
-  client.write(`${head}\r\n\r\n${body.replace(/./g, '1\r\n$&\r\n')}0\r\n\r\n`);
-  expect((await text(client)).split('\r\n\r\n')[1]).toBe(body);
-  expect(pieces).toBe(3);
-});
-
-it.each(['1.1', '1.0'])(
-  'serves one request at a time on an HTTP/%s connection',
-  async (version) => {
-    const app = guardedApp();
-    const request = `GET / HTTP/${version}\r\nHost: localhost\r\nConnection: keep-alive\r\n\r\n`;
-    let served = 0;
-    app.get('/', async () => {
-      served += 1;
-      return 'a large response';
-    });
-    const client = await connectTo(app);
-    await new Promise((resolve) => {
-      client.on('close', resolve).resume().end(request.repeat(100));
-    });
-    expect(served).toBeLessThanOrEqual(1);
-  },
-);
-
-it('keeps connections alive only up to half of the limit', async () => {
-  const app = guardedApp();
-  app.server.maxConnections = 2;
-  const request = 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n';
-  const first = await connectTo(app);
-  first.write(request);
-  expect(String(await once(first, 'data'))).toMatch(/connection: keep-alive/i);
-  const second = net.connect(Number(first.remotePort), String(first.remoteAddress));
-  onTestFinished(() => void second.destroy());
-  second.write(request);
-  expect(String(await once(second, 'data'))).toMatch(/connection: close/i);
+  onTestFinished(() => app.close());
+  for (let i = 0; i < 500; i++) {
+    const client = net.connect(Number(port), '127.0.0.1');
+    onTestFinished(() => void client.destroy());
+    client.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    expect(String(await once(client, 'data'))).toMatch(/connection: keep-alive/i);
+  }
 });

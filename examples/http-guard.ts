@@ -1,55 +1,8 @@
-import { readFileSync } from 'node:fs';
-import {
-  createServer,
-  type IncomingHttpHeaders,
-  type RequestListener,
-  type Server,
-} from 'node:http';
+import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 
-/** Maximum concurrent connections across all clients. Bounds the memory held by requests. */
-const MAX_CONNECTIONS = 256;
-/** A connection is closed after being idle this long. */
-const IDLE_TIMEOUT_MS = 60_000;
-/** A connection is closed if its request takes longer than this to arrive. */
-const REQUEST_TIMEOUT_MS = 60_000;
-/** File descriptors that quorate reserves for Node.js, data files and outgoing connections. */
-const RESERVED_FILES = 52;
-
-/** Returns half of the unreserved file descriptors. The Raft port may use the other half. */
-function maxIncomingConnections(): number {
-  try {
-    const limits = readFileSync('/proc/self/limits', 'latin1');
-    const files = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
-    return Math.floor((files - RESERVED_FILES) / 2);
-  } catch {
-    return Number.POSITIVE_INFINITY; // Only Linux has this file.
-  }
-}
-
-/** An HTTP server that limits its connections, and serves one request at a time on each. */
-export function limitedServer(serve: RequestListener): Server {
-  const timeouts = { requestTimeout: REQUEST_TIMEOUT_MS, keepAliveTimeout: IDLE_TIMEOUT_MS };
-  let connections = 0;
-  const server = createServer(timeouts, (request, response) => {
-    // Keep-alive connections may take only half of the limit, so that idle clients cannot lock out
-    // others. Unlike closing an idle connection, this cannot race with the client's next request.
-    if (connections > server.maxConnections / 2) response.setHeader('Connection', 'close');
-    // Reject HTTP pipelining: a response has no socket while an earlier one is pending. Otherwise a
-    // client could send thousands of requests without reading, and every response would be
-    // buffered. Browsers, curl and fetch do not pipeline.
-    if (response.socket === null) request.socket.destroy();
-    else serve(request, response);
-  });
-  server.on('connection', (socket) => {
-    connections += 1;
-    socket.once('close', () => {
-      connections -= 1;
-    });
-  });
-  server.maxConnections = Math.min(MAX_CONNECTIONS, maxIncomingConnections());
-  return server.setTimeout(IDLE_TIMEOUT_MS);
-}
+/** Keep the open file limit well above this, so that clients cannot starve Raft and its stores. */
+export const MAX_CONNECTIONS = 2048;
 
 /** Parses and normalizes `host` or `host:port`. */
 function parseHost(text: string): URL | undefined {

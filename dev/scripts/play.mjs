@@ -46,7 +46,7 @@ if (process.argv.includes('--images')) {
   execSync('npm run test:browser -- playground -t lesson', options);
 } else if (!process.argv.includes('--build-only')) {
   const server = createServer((request, response) => {
-    // One request at a time on a connection: see `limitedServer` in examples/http-guard.ts.
+    // Reject HTTP pipelining: a response has no socket while an earlier one is pending.
     if (response.socket === null) request.socket.destroy();
     else response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page);
   });

@@ -5,10 +5,10 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
-import type { IncomingMessage } from 'node:http';
+import { createServer, type IncomingMessage } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { limitedServer } from '../http-guard.ts';
+import { MAX_CONNECTIONS } from '../http-guard.ts';
 import { SERVERS } from './ports.ts';
 
 const [port = '8010', directory = 'data/list'] = process.argv.slice(2);
@@ -56,13 +56,14 @@ async function control({ url = '', headers }: IncomingMessage): Promise<number> 
   return 204;
 }
 
-const site = limitedServer(async (request, response) => {
+const site = createServer(async (request, response) => {
   const { method, url = '/' } = request;
   const file = files.get(url);
   if (method === 'POST') response.writeHead(await control(request)).end();
   else if (file === undefined) response.writeHead(404).end();
   else response.setHeader('content-type', `${file.type}; charset=utf-8`).end(file.text);
 });
+site.maxConnections = MAX_CONNECTIONS;
 
 for (const server of SERVERS) start(server);
 site.listen(Number(port), '127.0.0.1', () => {

@@ -2,12 +2,13 @@
  * One of the three servers that replicate the list and accept browser connections. `main.ts` starts
  * it with its ID, the web server's port and a data directory.
  */
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { startReplica } from 'quorate/replica';
 import { newTCPStreamLayer } from 'quorate/transport';
 import { newMessageStreamLayer } from 'quorate/transport/message';
 import { WebSocketServer } from 'ws';
-import { limitedServer } from '../http-guard.ts';
+import { MAX_CONNECTIONS } from '../http-guard.ts';
 import { newList } from './list.ts';
 import { replicaPort, SERVERS, socketPort } from './ports.ts';
 
@@ -28,7 +29,8 @@ const replica = await startReplica({
 
 // A connected browser has full read and write access, so accept only our own origin.
 const origins = [`http://localhost:${firstPort}`, `http://127.0.0.1:${firstPort}`];
-const server = limitedServer((_request, response) => response.writeHead(426).end());
+const server = createServer((_request, response) => response.writeHead(426).end());
+server.maxConnections = MAX_CONNECTIONS;
 const sockets = new WebSocketServer({
   server: server.listen(socketPort(id, firstPort), '127.0.0.1'),
   autoPong: false, // browsers do not ping, and unread pongs could exhaust memory

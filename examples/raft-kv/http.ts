@@ -22,8 +22,8 @@ export function messageOf(error: unknown): string {
   return Object(error).message || String(error);
 }
 
-// Use only a share of a peer's 256 connections, and close idle ones long before the peer does.
-const agent = new Agent({ keepAlive: true, maxSockets: 32, timeout: 5000 });
+// Use only a share of a peer's connections. Close idle ones soon: a stopping peer waits for that.
+const agent = new Agent({ keepAlive: true, maxSockets: 256, timeout: 1000 });
 
 /** Sends a POST request to another server, or a GET request if `body` is null. Never retries. */
 export async function callPeer<Reply>(

@@ -17,7 +17,7 @@ const FLOOD_CONNECTIONS = 400;
 /** A server with an HTTP port that prints one response for each line on stdin. */
 const PROGRAM = `
 import { createInterface } from 'node:readline';
-import { limitedServer } from './examples/http-guard.ts';
+import { createServer } from 'node:http';
 import { bootstrapCluster, Configuration, defaultConfig, newRaft } from './index.ts';
 import { serveAdmin } from './addons/admin/index.ts';
 import { typedFSM } from './typed.ts';
@@ -61,7 +61,9 @@ const members = new Configuration(servers);
 await bootstrapCluster(config, store, store, snapshots, transport, members).catch(() => {});
 const raft = await newRaft(config, fsm, store, store, snapshots, transport);
 serveAdmin(raft);
-const server = limitedServer((_request, response) => response.end());
+const server = createServer((_request, response) => response.end());
+// quorate reserves 52 files, and leaves half of the rest to the application.
+server.maxConnections = (${OPEN_FILES} - 52) / 2;
 server.listen(Number(http), '127.0.0.1');
 
 const command = fsm.encode('x'.repeat(100_000));
