@@ -3,9 +3,9 @@ import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import type { FastifyInstance } from 'fastify';
 import { guardedApp } from '../guarded-app.ts';
-import { inChunks } from './fsm.ts';
+import { type Change, type Contact, inChunks } from './fsm.ts';
 import { HTTPError, NOT_APPLIED } from './http.ts';
-import { parseChanges, parseContact, parseJSON, parseText } from './input.ts';
+import { changesSchema, contactSchema, keySchema, parseBody } from './input.ts';
 import { admit, type JoinReply, statusOf } from './membership.ts';
 import {
   applyAsLeader,
@@ -21,10 +21,10 @@ import {
 /** Fastify limits a client's body to 1 MiB. Encoding it as JSON can make it six times as long. */
 const MAX_FORWARDED_BYTES = 7 * 2 ** 20;
 
-interface Route {
+interface Route<Body = string | undefined> {
   Params: { '*': string };
   Querystring: { id?: string };
-  Body: Buffer | undefined;
+  Body: Body;
 }
 
 const deadline = () => AbortSignal.timeout(REQUEST_TIMEOUT_MS);
@@ -50,14 +50,14 @@ function addClientRoutes(app: FastifyInstance, service: Service, isServing: () =
     if (value === undefined) throw new HTTPError(404, 'key not found');
     return value;
   });
-  app.put<Route>('/kv/*', async ({ params, body }) => {
-    return await write(service, parseChanges([[params['*'], parseText(body)]]));
+  app.put<Route>('/kv/*', { schema: keySchema }, async ({ params, body = '' }) => {
+    return await write(service, [[params['*'], body]]);
   });
-  app.delete<Route>('/kv/*', async ({ params }) => {
-    return await write(service, parseChanges([[params['*'], null]]));
+  app.delete<Route>('/kv/*', { schema: keySchema }, async ({ params }) => {
+    return await write(service, [[params['*'], null]]);
   });
-  app.post<Route>('/kv', async ({ body }) => {
-    return await write(service, parseChanges(parseJSON(body)));
+  app.post<Route<Change[]>>('/kv', { schema: changesSchema }, async ({ body }) => {
+    return await write(service, body);
   });
   app.get('/kv', async (_request, reply) => {
     const records = await read(service, (fsm) => fsm.records());
@@ -71,28 +71,27 @@ function addLeaderRoutes(app: FastifyInstance, service: Service): void {
     if (query.id === service.self.id) return;
     throw new HTTPError(NOT_APPLIED, 'the request was meant for another server');
   });
-  app.post<Route>('/leader/apply', { bodyLimit: MAX_FORWARDED_BYTES }, async ({ body }) => {
-    return await applyAsLeader(service, parseChanges(parseJSON(body)), deadline());
+  const applyOptions = { schema: changesSchema, bodyLimit: MAX_FORWARDED_BYTES };
+  app.post<Route<Change[]>>('/leader/apply', applyOptions, async ({ body }) => {
+    return await applyAsLeader(service, body, deadline());
   });
   app.post('/leader/read-index', async () => {
     return { index: await service.raft.readIndex(REQUEST_TIMEOUT_MS).catch(throwRetryable) };
   });
-  app.post<Route>('/leader/join', async ({ body }) => {
-    return await admit(service, parseContact(parseJSON(body)), deadline()).catch(throwRetryable);
+  app.post<Route<Contact>>('/leader/join', { schema: contactSchema }, async ({ body }) => {
+    return await admit(service, body, deadline()).catch(throwRetryable);
   });
 }
 
 /** Creates the HTTP API. Clients are turned away unless `isServing` returns true, but peers are not. */
 export function createApp(service: Service, isServing: () => boolean): FastifyInstance {
   const app = guardedApp([service.self.httpAddress]);
-  // Each route parses its own body, regardless of the Content-Type.
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser('*', { parseAs: 'buffer' }, async (_: unknown, body: Buffer) => body);
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, parseBody);
 
   app.get('/status', async () => statusOf(service));
-  app.post<Route>('/join', async ({ body }, reply) => {
-    const joiner = parseContact(parseJSON(body));
-    const result = await forward<JoinReply>(service, 'join', joiner, deadline());
+  app.post<Route<Contact>>('/join', { schema: contactSchema }, async ({ body }, reply) => {
+    const result = await forward<JoinReply>(service, 'join', body, deadline());
     return reply.code(result.isVoter ? 200 : 202).send(result);
   });
   // A hook applies only to the routes in its own scope.
