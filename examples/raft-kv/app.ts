@@ -23,7 +23,7 @@ const MAX_FORWARDED_BYTES = 7 * 2 ** 20;
 
 interface Route<Body = string | undefined> {
   Params: { '*': string };
-  Querystring: { id?: string };
+  Querystring: { id?: string; cluster?: string };
   Body: Body;
 }
 
@@ -68,8 +68,8 @@ function addClientRoutes(app: FastifyInstance, service: Service, isServing: () =
 /** These routes receive forwarded requests. They fail on a follower, so a request cannot loop. */
 function addLeaderRoutes(app: FastifyInstance, service: Service): void {
   app.addHook<Route>('preHandler', async ({ query }) => {
-    if (query.id === service.self.id) return;
-    throw new HTTPError(NOT_APPLIED, 'the request was meant for another server');
+    if (query.id === service.self.id && query.cluster === service.raft.clusterID()) return;
+    throw new HTTPError(NOT_APPLIED, 'the request was meant for another server or cluster');
   });
   const applyOptions = { schema: changesSchema, bodyLimit: MAX_FORWARDED_BYTES };
   app.post<Route<Change[]>>('/leader/apply', applyOptions, async ({ body }) => {

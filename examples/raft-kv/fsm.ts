@@ -13,9 +13,13 @@ export interface Contact {
   readonly httpAddress: string;
 }
 
+export interface Leader extends Contact {
+  readonly clusterID: string;
+}
+
 type Command =
   | { readonly type: 'write'; readonly changes: readonly Change[] }
-  | { readonly type: 'leader'; readonly leader: Contact | null };
+  | { readonly type: 'leader'; readonly leader: Leader | null };
 
 /** Encodes a command as one line of JSON. A snapshot is a sequence of such lines. */
 export function encodeCommand(command: Command): Uint8Array {
@@ -53,7 +57,7 @@ async function* splitLines(reader: AsyncIterable<Uint8Array>): AsyncGenerator<st
 export class KeyValueFSM implements BatchingFSM {
   // Unlike an object, a Map has no special keys such as `__proto__`.
   #records = new Map<string, string>();
-  #leader: Contact | null = null;
+  #leader: Leader | null = null;
 
   get(key: string): string | undefined {
     return this.#records.get(key);
@@ -65,7 +69,7 @@ export class KeyValueFSM implements BatchingFSM {
   }
 
   /** Returns the last leader that published its address. It may no longer be the leader. */
-  leader(): Contact | null {
+  leader(): Leader | null {
     return this.#leader;
   }
 

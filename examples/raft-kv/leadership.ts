@@ -16,8 +16,9 @@ async function leaderLoop({ raft, fsm, self }: Service, signal: AbortSignal): Pr
   while (!signal.aborted) {
     // Tell the followers where to forward requests. Keep checking, because restoring a backup
     // brings back an old address.
-    if (!isDeepStrictEqual(fsm.leader(), self)) {
-      await raft.apply(encodeCommand({ type: 'leader', leader: self }), { signal });
+    const leader = { ...self, clusterID: raft.clusterID() };
+    if (!isDeepStrictEqual(fsm.leader(), leader)) {
+      await raft.apply(encodeCommand({ type: 'leader', leader }), { signal });
     }
     await sleep(LEADER_INTERVAL_MS, undefined, { signal });
   }

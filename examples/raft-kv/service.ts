@@ -26,7 +26,9 @@ export interface IndexReply {
 /** Returns the current leader, or null if there is none or it has not published its address yet. */
 export function currentLeader({ raft, fsm }: Service): Contact | null {
   const published = fsm.leader();
-  return published?.id === raft.leaderWithID().id ? published : null;
+  // A copied disk or a restored backup contains the address of the original cluster's leader.
+  if (published?.clusterID !== raft.clusterID()) return null;
+  return published.id === raft.leaderWithID().id ? published : null;
 }
 
 /** Sends a request to one of the leader's `/leader` routes, which never forward it again. */
@@ -38,8 +40,9 @@ export async function forward<Reply extends IndexReply>(
 ): Promise<Reply> {
   const leader = currentLeader(service);
   if (leader === null) throw new HTTPError(NOT_APPLIED, 'no leader is known');
-  // The ID lets another server that has taken over the address reject the request.
-  const path = `/leader/${operation}?id=${encodeURIComponent(leader.id)}`;
+  // The IDs let another server that has taken over the address reject the request.
+  const query = new URLSearchParams({ id: leader.id, cluster: service.raft.clusterID() });
+  const path = `/leader/${operation}?${query}`;
   const reply = await callPeer<Reply | null>(leader.httpAddress, path, body, signal);
   if (typeof reply?.index === 'number') return reply;
   throw new HTTPError(OUTCOME_UNKNOWN, `${leader.httpAddress} sent an invalid reply`);
