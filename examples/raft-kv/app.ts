@@ -67,7 +67,11 @@ function addClientRoutes(app: FastifyInstance, service: Service, isServing: () =
 
 /** These routes receive forwarded requests. They fail on a follower, so a request cannot loop. */
 function addLeaderRoutes(app: FastifyInstance, service: Service): void {
-  app.addHook<Route>('preHandler', async ({ query }) => {
+  app.addHook<Route>('preHandler', async ({ query, socket }) => {
+    if (!socket.destroyed && !service.peerSockets.has(socket)) {
+      service.peerSockets.add(socket);
+      socket.once('close', () => service.peerSockets.delete(socket));
+    }
     if (query.id === service.self.id && query.cluster === service.raft.clusterID()) return;
     throw new HTTPError(NOT_APPLIED, 'the request was meant for another server or cluster');
   });

@@ -4,9 +4,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { Channel, type Observation } from 'quorate';
 import { newObserver } from 'quorate/observer';
 import { encodeCommand } from './fsm.ts';
-import type { Service } from './service.ts';
+import { REQUEST_TIMEOUT_MS, type Service } from './service.ts';
 
 const LEADER_INTERVAL_MS = 1000;
+const HANDOVER_INTERVAL_MS = 250;
 const MAX_QUEUED_OBSERVATIONS = 64;
 
 /** Does the leader's periodic work until `signal` is aborted. Add your own work to this loop. */
@@ -49,6 +50,19 @@ export async function monitorLeadership(service: Service): Promise<void> {
     if (isLeader) loop = lead(service, leadership.signal);
   }
   leadership.abort();
+}
+
+/** Prepares to stop without leaving a write in doubt. On a follower, both calls fail harmlessly. */
+export async function handOver(service: Service): Promise<void> {
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  // Refuse new writes and commit the others, because a former leader cannot report their outcome.
+  service.isStopping = true;
+  await service.raft.barrier({ signal }).error();
+  // Let the peers close their connections. If we closed one, a write could already be on its way.
+  do {
+    await service.raft.leadershipTransfer().error();
+    await sleep(HANDOVER_INTERVAL_MS);
+  } while (service.peerSockets.size > 0 && !signal.aborted);
 }
 
 /** Logs leader changes. The leader also logs when it starts or stops replicating to a peer. */

@@ -18,7 +18,7 @@ import { newTCPTransport, newTLSTransport, type TLSOptions } from 'quorate/trans
 import { withSnapshotWorker } from 'quorate/worker';
 import { createApp } from './app.ts';
 import type { KeyValueFSM } from './fsm.ts';
-import { logObservations, monitorLeadership } from './leadership.ts';
+import { handOver, logObservations, monitorLeadership } from './leadership.ts';
 import { assertNoCluster, joinCluster } from './membership.ts';
 import { type Options, parseOptions } from './options.ts';
 import { REQUEST_TIMEOUT_MS, type Service } from './service.ts';
@@ -87,13 +87,20 @@ async function serve(options: Options): Promise<void> {
   serveAdmin(raft);
 
   const self = { id: config.localID, httpAddress: options.httpAddress };
-  const service: Service = { raft, fsm, logger, self, raftAddress: transport.localAddr() };
+  const service: Service = {
+    raft,
+    fsm,
+    logger,
+    self,
+    raftAddress: transport.localAddr(),
+    peerSockets: new Set(),
+    isStopping: false,
+  };
   void logObservations(service);
   void monitorLeadership(service);
 
   let isVoter = false;
-  let isStopping = false;
-  const app = createApp(service, () => isVoter && !isStopping);
+  const app = createApp(service, () => isVoter && !service.isStopping);
   const { hostname, port } = urlToHttpOptions(new URL(`tcp://${self.httpAddress}`));
   await app.listen({ host: String(hostname), port: Number(port) });
   logger.info(self, 'listening');
@@ -104,10 +111,7 @@ async function serve(options: Options): Promise<void> {
 
   const nodeStopped = raft.stopped.then((fatal) => fatal ?? new Error('removed from the cluster'));
   const failure = await Promise.race([stopRequested, nodeStopped]);
-  isStopping = true;
-  // Hand over leadership before closing the port that followers forward to. On a follower, this
-  // call fails harmlessly.
-  await raft.leadershipTransfer().error();
+  await handOver(service);
   await drain(app);
   // Do not wait for the store after a failure: its disk may be hung.
   if (failure !== null) throw failure;

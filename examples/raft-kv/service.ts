@@ -1,4 +1,5 @@
 /** Writes and linearizable reads on any server. */
+import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger, RaftNode } from 'quorate';
 import { type Change, type Contact, encodeCommand, type KeyValueFSM } from './fsm.ts';
@@ -16,6 +17,9 @@ export interface Service {
   readonly logger: Logger;
   readonly self: Contact;
   readonly raftAddress: string;
+  /** The open connections on which this server has received forwarded requests. */
+  readonly peerSockets: Set<Socket>;
+  isStopping: boolean;
 }
 
 /** The leader's reply to every forwarded request includes a log index. */
@@ -68,10 +72,11 @@ async function retryIfNotApplied<T>(attempt: (signal: AbortSignal) => Promise<T>
 
 /** Commits a write. Fails with `NOT_APPLIED` if this server is not the leader. */
 export async function applyAsLeader(
-  { raft }: Service,
+  { raft, isStopping }: Service,
   changes: readonly Change[],
   signal: AbortSignal,
 ): Promise<IndexReply> {
+  if (isStopping) throw new HTTPError(NOT_APPLIED, 'the leader is shutting down');
   const future = raft.apply(encodeCommand({ type: 'write', changes }), { signal });
   const error = await future.error();
   if (error === null) return { index: future.index() };
