@@ -1,8 +1,11 @@
 /** The state machine. Both the main thread and the snapshot worker import this module. */
+import { pipeline } from 'node:stream/promises';
+import { pack, UnpackrStream, unpack } from 'msgpackr';
 import { type AppliedLog, type BatchingFSM, type FSMSnapshot, LogType } from 'quorate';
 
 /** The approximate length of a snapshot chunk, in characters. */
 const CHUNK_LENGTH = 65_536;
+const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** Sets a key, or deletes it if the value is `null`. */
 export type Change = readonly [key: string, value: string | null];
@@ -17,13 +20,20 @@ export interface Leader extends Contact {
   readonly clusterID: string;
 }
 
+/** Keys and values are stored as bytes, because msgpackr can drop a string's byte order mark. */
 type Command =
-  | { readonly type: 'write'; readonly changes: readonly Change[] }
+  | { readonly type: 'write'; readonly changes: readonly [Uint8Array, Uint8Array | null][] }
   | { readonly type: 'leader'; readonly leader: Leader | null };
 
-/** Encodes a command as one line of JSON. A snapshot is a sequence of such lines. */
-export function encodeCommand(command: Command): Uint8Array {
-  return Buffer.from(`${JSON.stringify(command)}\n`);
+/** Encodes a command as MessagePack. A snapshot is a sequence of commands. */
+export const encodeCommand: (command: Command) => Uint8Array = pack;
+
+export function encodeWrite(changes: readonly Change[]): Uint8Array {
+  const bytes = (value: string | null) => (value === null ? null : Buffer.from(value));
+  return encodeCommand({
+    type: 'write',
+    changes: changes.map(([key, value]) => [Buffer.from(key), bytes(value)]),
+  });
 }
 
 /** Groups records into chunks that are small enough to encode without delaying heartbeats. */
@@ -41,16 +51,17 @@ export function* inChunks(records: Iterable<[string, string]>): Generator<Change
   if (chunk.length > 0) yield chunk;
 }
 
-/** Splits only at `\n`. `node:readline` also splits at U+2028 and U+2029 inside JSON strings. */
-async function* splitLines(reader: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
-  let partialLine = '';
+function rejectJSON(data: Uint8Array): void {
+  if (data[0] !== '{'.charCodeAt(0)) return;
+  throw new Error('the data is JSON, not MessagePack: open it with the version that wrote it');
+}
+
+async function* checkFormat(reader: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let count = 0;
   for await (const chunk of reader) {
-    const lines = (partialLine + decoder.decode(chunk, { stream: true })).split('\n');
-    partialLine = lines.pop() ?? '';
-    yield* lines;
+    if (count++ === 0) rejectJSON(chunk);
+    yield chunk;
   }
-  if (partialLine !== '') throw new Error('the snapshot ends in the middle of a line');
 }
 
 /** Has no side effects, and returns only plain data, so it can run in any thread. */
@@ -74,7 +85,8 @@ export class KeyValueFSM implements BatchingFSM {
   }
 
   apply(log: AppliedLog): void {
-    this.#execute(JSON.parse(new TextDecoder().decode(log.data)));
+    rejectJSON(log.data);
+    this.#execute(unpack(log.data));
   }
 
   applyBatch(logs: readonly AppliedLog[]): unknown[] {
@@ -88,10 +100,9 @@ export class KeyValueFSM implements BatchingFSM {
     const records = this.records();
     return {
       async persist(sink) {
+        for (const changes of inChunks(records)) await sink.write(encodeWrite(changes));
+        // This command also marks the end of the snapshot.
         await sink.write(encodeCommand({ type: 'leader', leader }));
-        for (const changes of inChunks(records)) {
-          await sink.write(encodeCommand({ type: 'write', changes }));
-        }
       },
       release() {},
     };
@@ -100,7 +111,15 @@ export class KeyValueFSM implements BatchingFSM {
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     // Replace the state in one step, so that a concurrent read never sees half of a snapshot.
     const restored = new KeyValueFSM();
-    for await (const line of splitLines(reader)) restored.#execute(JSON.parse(line));
+    let isComplete = false;
+    const decoder = new UnpackrStream({ mapsAsObjects: true });
+    await pipeline(checkFormat(reader), decoder, async (commands: AsyncIterable<Command>) => {
+      for await (const command of commands) {
+        restored.#execute(command);
+        isComplete = command.type === 'leader';
+      }
+    });
+    if (!isComplete) throw new Error('the snapshot is truncated');
     this.#records = restored.#records;
     this.#leader = restored.#leader;
   }
@@ -109,8 +128,8 @@ export class KeyValueFSM implements BatchingFSM {
     switch (command.type) {
       case 'write':
         for (const [key, value] of command.changes) {
-          if (value === null) this.#records.delete(key);
-          else this.#records.set(key, value);
+          if (value === null) this.#records.delete(utf8.decode(key));
+          else this.#records.set(utf8.decode(key), utf8.decode(value));
         }
         break;
       case 'leader':

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger, RaftNode } from 'quorate';
-import { type Change, type Contact, encodeCommand, type KeyValueFSM } from './fsm.ts';
+import { type Change, type Contact, encodeWrite, type KeyValueFSM } from './fsm.ts';
 import { callPeer, HTTPError, NOT_APPLIED, OUTCOME_UNKNOWN } from './http.ts';
 
 export const REQUEST_TIMEOUT_MS = 5000;
@@ -77,7 +77,7 @@ export async function applyAsLeader(
   signal: AbortSignal,
 ): Promise<IndexReply> {
   if (isStopping) throw new HTTPError(NOT_APPLIED, 'the leader is shutting down');
-  const future = raft.apply(encodeCommand({ type: 'write', changes }), { signal });
+  const future = raft.apply(encodeWrite(changes), { signal });
   const error = await future.error();
   if (error === null) return { index: future.index() };
   if (error.code === 'ERR_COMMAND_TOO_LARGE') throw new HTTPError(413, error.message);
