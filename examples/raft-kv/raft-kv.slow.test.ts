@@ -1,15 +1,21 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { transform } from 'esbuild';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { TestCA } from '../../dev/fixtures/certificates.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { ROOT } from '../../dev/root.ts';
 import { requestSnapshot } from '../demo/run.ts';
 import { findPorts, NAMES, type Name, retry } from '../demo/servers.ts';
 import { RaftServers } from './demo-servers.ts';
+import { callPeer } from './http.ts';
 
 const SERVER = new URL('../../dist/examples/raft-kv/server.js', import.meta.url);
 const directory = mkdtempSync(join(tmpdir(), 'quorate-raft-kv-'));
@@ -17,7 +23,7 @@ const servers = new RaftServers(await findPorts(7501), directory, SERVER);
 
 async function send(name: Name, method: string, path: string, body: BodyInit | null = null) {
   const response = await fetch(servers.url(name) + path, { method, body });
-  return { status: response.status, text: await response.text() };
+  return { status: response.status, text: Buffer.from(await response.arrayBuffer()).toString() };
 }
 
 /** Repeats a request that an election on a busy machine has interrupted. */
@@ -31,11 +37,16 @@ function sendUntilDecided(...request: Parameters<typeof send>) {
 
 const allLogs = () => NAMES.map((name) => servers.log(name)).join('');
 
-beforeAll(() => servers.bootstrap());
+beforeAll(() => {
+  // Only msgpackr's JavaScript decoder drops a byte order mark.
+  vi.stubEnv('MSGPACKR_NATIVE_ACCELERATION_DISABLED', 'true');
+  return servers.bootstrap();
+});
 beforeEach(async () => {
   for (const name of NAMES) await servers.ready(name);
 });
 afterAll(async () => {
+  vi.unstubAllEnvs();
   await servers.close();
   rmSync(directory, { recursive: true });
 });
@@ -43,6 +54,7 @@ afterAll(async () => {
 it.each([
   ['__proto__', 'a\u2028b\n'],
   ['ä/?#%'.repeat(30), ''],
+  ['byte order mark', `\ufeff${'x'.repeat(70)}`],
   ['largest', '\0'.repeat(2 ** 20)],
 ])('writes, reads and deletes an awkward record through followers (%#)', async (key, text) => {
   const path = `/kv/${encodeURIComponent(key)}`;
@@ -68,6 +80,7 @@ it('rejects bad input, even on the route for forwarded writes', async () => {
       expect((await send('node1', 'POST', path, body)).status, `${path} ${body}`).toBe(400);
     }
   }
+  expect((await send('node1', 'PUT', '/kv/', 'a')).status).toBe(400);
   expect((await send('node1', 'PUT', '/kv/a', Uint8Array.of(0xff))).status).toBe(400);
 });
 
@@ -86,9 +99,85 @@ it.each(['127.0.0.1:8001', 'localhost:8001'])(
   },
 );
 
-it('rejects a forwarded write that was meant for another server', async () => {
+it.each(['id', 'cluster'])('rejects a forwarded write that names another %s', async (field) => {
   const leader = await servers.leader('node1');
-  expect((await send(leader, 'POST', '/leader/apply?id=other', '[["a","b"]]')).status).toBe(503);
+  const { id, clusterID } = await servers.status(leader);
+  const query = new URLSearchParams({ id, cluster: clusterID, [field]: 'other' });
+  expect((await send(leader, 'POST', `/leader/apply?${query}`, '[["a",null]]')).status).toBe(503);
+});
+
+it('keeps answering a peer that still forwards writes after SIGTERM', async () => {
+  const leader = await servers.leader('node1');
+  const { id, clusterID } = await servers.status(leader);
+  const path = `/leader/apply?id=${id}&cluster=${clusterID}`;
+  const { signal } = new AbortController();
+  const forward = () =>
+    callPeer(servers.httpAddress(leader), path, [['a', null]], signal).catch(String);
+  await forward();
+  const exited = servers.kill(leader, 'SIGTERM');
+  onTestFinished(() => exited.then(() => servers.start(leader)));
+  while (typeof (await forward()) !== 'string') await sleep(10);
+  for (let i = 0; i < 5; i++) {
+    await sleep(100);
+    expect(await forward()).toMatch(/shutting down|not the leader|transfer in progress/);
+  }
+  expect(await exited).toBe(0);
+});
+
+/** Writes the files that the TLS guide's recipe reads. */
+async function writeCredentials() {
+  const { ca, cert, key } = await (await TestCA.create('raft')).member({
+    names: ['server.raft.internal'],
+  });
+  writeFileSync(join(directory, 'raft-ca.pem'), String(ca));
+  writeFileSync(join(directory, 'localhost.pem'), String(cert));
+  writeFileSync(join(directory, 'localhost-key.pem'), String(key));
+  return { ca: String(ca), cert: String(cert), key: String(key) };
+}
+
+const freePort = async () => Number(new URL(`http://${await freeAddress()}`).port);
+
+it('serves TLS under its host name, and only with all three flags', async () => {
+  const credentials = await writeCredentials();
+  const [port, http] = [await freePort(), await freeAddress()];
+  const args = [
+    fileURLToPath(SERVER),
+    '--data=tls',
+    `--raft=localhost:${port}`,
+    `--http=${http}`,
+    `--join=${http},${await freeAddress()}`,
+    '--tls-ca=raft-ca.pem',
+    '--tls-cert=localhost.pem',
+  ];
+  expect(String(spawnSync(process.execPath, args, { cwd: directory }).stderr)).toContain(
+    'TLS requires',
+  );
+  const child = spawn(process.execPath, [...args, '--tls-key=localhost-key.pem'], {
+    cwd: directory,
+  });
+  onTestFinished(async () => {
+    if (child.kill('SIGKILL')) await once(child, 'exit');
+  });
+  const status = await retry(() => fetch(`http://${http}/status`));
+  expect(await status.json()).toMatchObject({ raftAddress: `localhost:${port}` });
+  const socket = connect({ ...credentials, port, servername: 'server.raft.internal' });
+  await once(socket, 'secureConnect');
+  socket.destroy();
+});
+
+it("advertises the host name with the TLS guide's recipe", async () => {
+  await writeCredentials();
+  const port = await freePort();
+  const page = readFileSync(join(ROOT, 'docs/operations/tls.md'), 'utf8');
+  const recipe = /### Raft nodes.*?```ts(.*?)```/s.exec(page)?.[1] ?? '';
+  const { code } = await transform(recipe.replaceAll('7400', `${port}`), { loader: 'ts' });
+  const input = `${code}
+    process.chdir(${JSON.stringify(directory)});
+    const { transport } = await openTransport('localhost');
+    console.log(transport.localAddr());
+    await transport.close();`;
+  const { stdout } = spawnSync(process.execPath, ['--input-type=module'], { cwd: ROOT, input });
+  expect(String(stdout)).toBe(`localhost:${port}\n`);
 });
 
 it.each([
