@@ -155,15 +155,15 @@ it('distinguishes reordering, a diverged leader, a three-way split and clock-dep
   });
 });
 
-it('only warns when raw snapshot bytes differ, and exits with 3 without a leader', async () => {
+it('exits with 2 when raw snapshot bytes differ, and with 3 without a leader', async () => {
   const cluster = await raftCluster();
   const [leader, follower, other] = await cluster.roles();
   const compare = () => quorate('compare', cluster.addresses[follower]);
   await cluster.server(leader).raft.apply(utf8('one'));
-  expect((await compare()).out).toMatch(/^SAME/);
+  expect(await compare()).toMatchObject({ code: 0, out: expect.stringMatching(/^SAME/) });
   cluster.server(other).fsm.applied.push('two');
   const { code, out } = await compare();
-  expect([code, out]).toEqual([0, expect.stringMatching(`^WARNING .* vs ${other}\\.`)]);
+  expect([code, out]).toEqual([2, expect.stringMatching(`^WARNING .* vs ${other}\\.`)]);
   await cluster.stop(leader, other);
   expect((await compare()).code).toBe(3);
 });

@@ -98,14 +98,13 @@ function findingOf(comparison: Comparison): Finding {
   const digests = [...comparison.digests.values()];
   const isRaw = digests.some(({ bytes }) => bytes !== null);
   if (groups.length > 1 && !isRaw) return divergenceOf(comparison);
-  const exit = skipped.size > 0 ? Exit.CannotRun : Exit.Success;
   if (groups.length > 1) {
     const text = `The snapshot bytes differ: ${groups.map(joinIDs).join(' vs ')}.`;
     const details = [
       'The states may still be equal: this state machine writes raw bytes, not items.',
       'do: check that its snapshot has a fixed order, or use typedFSM(), whose items are compared',
     ];
-    return { word: 'WARNING', text, exit, details };
+    return { word: 'WARNING', text, exit: Exit.CannotRun, details };
   }
   const [same = []] = groups;
   const details = reorderedMachines(digests).map(
@@ -116,6 +115,7 @@ function findingOf(comparison: Comparison): Finding {
     same.length > 1
       ? `${joinIDs(same)} have the same state.`
       : 'Fewer than two servers were compared.';
+  const exit = skipped.size > 0 ? Exit.CannotRun : Exit.Success;
   if (skipped.size > 0) return { word: 'INCOMPLETE', text, exit, details };
   return { word: 'SAME', text: same.length > 1 ? text : 'There is one server.', exit, details };
 }

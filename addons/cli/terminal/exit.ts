@@ -7,7 +7,7 @@ export const Exit = Object.freeze({
   Success: 0,
   /** A problem was found, or a safety check failed. */
   Problem: 1,
-  /** The arguments are invalid, or a server or file is inaccessible. */
+  /** The arguments are invalid, a server or file is inaccessible, or a check is inconclusive. */
   CannotRun: 2,
   /** The cluster is not accepting writes. */
   NoWrites: 3,
