@@ -53,11 +53,8 @@ export async function findGoFiles(directory: string, depth: number): Promise<str
 /** How many levels of subdirectories are searched. */
 const SEARCH_DEPTH = 1;
 
-/**
- * Throws `ERR_STORE_FORMAT` if `path` is a BoltDB file, or if BoltDB or raft-wal files are next to
- * it, in it or in a subdirectory. A node that ignored them would start without its log and vote.
- */
-export async function assertNoGoStoreFiles(path: string): Promise<void> {
+/** Finds a BoltDB or raft-wal file at `path`, next to it, in it or in a subdirectory. */
+export async function findGoFileNear(path: string): Promise<string | undefined> {
   const parent = dirname(resolve(path));
   const isShared = (((await stat(parent).catch(() => null))?.mode ?? 0) & STICKY) !== 0;
   const [file] = (await isBoltFile(path))
@@ -68,6 +65,15 @@ export async function assertNoGoStoreFiles(path: string): Promise<void> {
         ...(await findGoFiles(join(path, 'raft', 'wal'), 0)),
         ...(isShared ? [] : await findGoFiles(parent, 0)),
       ];
+  return file;
+}
+
+/**
+ * Throws `ERR_STORE_FORMAT` if {@link findGoFileNear} finds a file. A node that ignored it would
+ * start without its log and vote.
+ */
+export async function assertNoGoStoreFiles(path: string): Promise<void> {
+  const file = await findGoFileNear(path);
   if (file === undefined) return;
   const kind = /\.wal$|wal-meta\.db$/.test(file) ? 'raft-wal' : 'BoltDB';
   throw new RaftError(

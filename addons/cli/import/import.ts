@@ -4,6 +4,7 @@ import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { Log, LogStore, SnapshotMeta, StableStore } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { BulkFile } from '../../../internal/files/bulk-file.ts';
+import { findGoFileNear } from '../../../internal/files/go-stores.ts';
 import { DIRECTORY_MODE } from '../../../internal/files/modes.ts';
 import {
   nodeFileSystem,
@@ -38,11 +39,21 @@ function realPath(path: string): string {
   return join(realPath(dirname(resolve(path))), basename(path));
 }
 
-function checkTarget(from: string, to: string, unfinished: string): void {
+async function checkTarget(from: string, to: string, unfinished: string): Promise<void> {
   if (realPath(to).startsWith(join(realPath(from), sep))) {
     throw new NotADataDirectory(`the target ${to} must be outside ${from}`);
   }
-  if (existsSync(to)) throw new NotADataDirectory(`the target ${to} already exists`);
+  // Unlike `existsSync`, `lstat` finds a dangling link, which would fail the final rename.
+  if ((await lstat(to).catch(nullIfMissing)) !== null) {
+    throw new NotADataDirectory(`the target ${to} already exists`);
+  }
+  const goFile = await findGoFileNear(to);
+  if (goFile !== undefined) {
+    throw new NotADataDirectory(
+      `the target ${to} is next to ${goFile}, and a server refuses to start next to a BoltDB or ` +
+        'raft-wal file. Choose a target in another directory',
+    );
+  }
   if (existsSync(unfinished)) {
     throw new NotADataDirectory(
       `${unfinished} exists: another import is running or was killed. Choose another target`,
@@ -222,8 +233,8 @@ async function convert(source: GoDirectory, to: string, report: Report, name: St
  * `to`/snapshots. Never modifies `from`. The result is renamed into place once complete and synced.
  *
  * @throws CorruptSourceError; NotADataDirectory if `from` is in use or is not a single Go server's
- *   directory, if its snapshots are not found or are not regular files, or if `to` exists; a
- *   system or store error if a file cannot be read or written
+ *   directory, if its snapshots are not found or are not regular files, or if `to` exists or is
+ *   next to a Go store's file; a system or store error if a file cannot be read or written
  */
 export async function importDirectory(
   from: string,
@@ -233,7 +244,7 @@ export async function importDirectory(
 ): Promise<void> {
   const target = resolve(to);
   const unfinished = `${target}.importing`;
-  checkTarget(from, target, unfinished);
+  await checkTarget(from, target, unfinished);
   const source = new GoDirectory(from);
   await nodeFileSystem.makeDirectory(dirname(target));
   await mkdir(unfinished, DIRECTORY_MODE);

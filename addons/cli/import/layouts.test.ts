@@ -75,6 +75,26 @@ it("does not prefer another server's snapshots to an empty snapshot directory", 
   await expect(convert()).rejects.toThrow('expected the data directory of one node');
 });
 
+it('rejects a target next to a BoltDB file before it copies anything', async () => {
+  const { from } = await layOut();
+  await cp(join(from, 'raft/raft.db'), join(from, 'state.db'));
+  const lines: string[] = [];
+  const into = (to: string) =>
+    importDirectory(join(from, 'raft'), join(from, to), (line) => void lines.push(line));
+  await expect(into('node')).rejects.toThrow(/node is next to .*state\.db.*Choose a target/);
+  expect(lines).toEqual([]);
+  expect((await readdir(from)).sort()).toEqual(['raft', 'state.db']);
+  await into('node/data');
+  expect(await readdir(join(from, 'node/data/snapshots'))).toEqual([SNAPSHOT]);
+});
+
+it('rejects a dangling symbolic link as the target', async (test) => {
+  needs(test, 'symbolic links');
+  const { from, convert } = await layOut();
+  await symlink(join(from, '../missing'), join(from, '../node'));
+  await expect(convert()).rejects.toThrow('node already exists');
+});
+
 async function simulateVaultSnapshot(snapshot: string): Promise<void> {
   await rm(snapshot, { recursive: true });
   await mkdir(snapshot);
