@@ -1,4 +1,5 @@
 import { type NodeStatus, type Server, ServerSuffrage } from '../../index.ts';
+import { QUORATE } from '../../internal/text.ts';
 import { isError } from '../../internal/type-guards.ts';
 import type { DataLoss } from '../../raft/internal.ts';
 import { WAITING } from '../admin/empty-status.ts';
@@ -23,8 +24,13 @@ export interface MemberResponse {
   readonly status: NodeStatus | Error;
 }
 
-function isSameCluster({ clusterID: own }: Survivor, { clusterID }: NodeStatus): boolean {
+/** True unless the cluster IDs prove that the server belongs to another cluster. */
+export function isSameCluster({ clusterID: own }: Survivor, { clusterID }: NodeStatus): boolean {
   return own === '' || clusterID === '' || own === clusterID;
+}
+
+function hasMember({ members }: Survivor, id: string): boolean {
+  return members.some((member) => member.id === id);
 }
 
 /** Positive if the log of `one` is newer. */
@@ -32,12 +38,15 @@ function compareLogs(one: Survivor, other: Survivor): number {
   return one.lastTerm - other.lastTerm || one.lastIndex - other.lastIndex;
 }
 
-function rejoinAdvice({ loss }: Survivor): string {
+/** `newest` is the server with the newest log, whose configuration may have dropped the survivor. */
+function rejoinAdvice({ id, loss }: Survivor, newest: Survivor): string {
+  if (id !== '' && !hasMember(newest, id))
+    return `${id} is no longer a member, so leave it stopped`;
   return loss ? `reset this server by following ${RUNBOOKS.reset}` : 'start this server normally';
 }
 
 /** Returns the reason this member's status rules out recovery, or `null`. */
-function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
+function objectionOf(survivor: Survivor, status: NodeStatus, newest: Survivor): string | null {
   const { id, clusterID, leader, lastIndex, lastTerm } = status;
   if (!isSameCluster(survivor, status)) {
     return (
@@ -46,7 +55,7 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
     );
   }
   if (leader !== '')
-    return `the cluster is working and ${leader} is the leader: ${rejoinAdvice(survivor)}`;
+    return `the cluster is working and ${leader} is the leader: ${rejoinAdvice(survivor, newest)}`;
   if (status.hasData && status.role === WAITING)
     return `${id} has not loaded its data: wait, or stop it`;
   if (compareLogs(status, survivor) <= 0) return null;
@@ -67,6 +76,18 @@ export function findRecoveryBlocker(
     const advice = 'check the --tls flags and that it serves the admin API, or stop it';
     return `${id} may still be running, because ${address} accepts connections: ${advice}`;
   }
+  const unidentified = statuses.find(
+    ({ id, clusterID }) =>
+      !hasMember(survivor, id) && (clusterID === '' || survivor.clusterID === ''),
+  );
+  if (unidentified !== undefined) {
+    const { id, address } = unidentified;
+    return (
+      `${id} is running with data at a member's address, and may have replaced that member: run ` +
+      `"${QUORATE} status ${address}". If that is this cluster, do not recover this outdated ` +
+      `server; otherwise stop ${id}`
+    );
+  }
   const running = statuses.filter(
     (one) => one.hasData && one.role !== WAITING && isSameCluster(survivor, one),
   );
@@ -80,7 +101,9 @@ export function findRecoveryBlocker(
   const withData = voters.filter(hasData).length + (survivor.id === '' && canStart ? 1 : 0);
   const hasLeader = statuses.some(({ leader }) => leader !== '');
   if (withData > voters.length / 2 && !hasLeader) {
-    return `${withData} of ${voters.length} voters have their data: ${rejoinAdvice(survivor)}`;
+    return `${withData} of ${voters.length} voters have their data: ${rejoinAdvice(survivor, newest)}`;
   }
-  return statuses.map((one) => objectionOf(survivor, one)).find((text) => text !== null) ?? null;
+  return (
+    statuses.map((one) => objectionOf(survivor, one, newest)).find((text) => text !== null) ?? null
+  );
 }

@@ -1,36 +1,45 @@
-import type { Server } from '../../../index.ts';
 import type { QueriedServer } from '../../admin/diagnosis/status-responses.ts';
+import { isDisklessWorker } from '../../admin/diskless-workers.ts';
 import { Connection, type ConnectionFlags } from '../connection.ts';
-import { type MemberResponse, NoStatusError } from '../recovery-checks.ts';
+import {
+  isSameCluster,
+  type MemberResponse,
+  NoStatusError,
+  type Survivor,
+} from '../recovery-checks.ts';
 import { queryServer } from './query-server.ts';
 
 /** A running server that reports no status may be the leader, so it never counts as unreachable. */
-function statusOf(
+export function statusOf(
   { id, address, response }: QueriedServer,
-  members: readonly Server[],
+  survivor: Survivor,
 ): MemberResponse['status'] {
   if (response.kind === 'unreachable') return new Error(response.error);
   if (response.kind === 'rejected') return new NoStatusError(response.error);
   if (response.kind === 'raft') return new NoStatusError('it responds, but reports no status');
   const { status } = response;
-  const isMember = members.some((member) => member.id === status.id);
+  const isMember = survivor.members.some((member) => member.id === status.id);
   if (isMember) return status;
   const text = `expected ${id}, but ${status.id} responds at that address`;
   // The responder may be the expected member, restarted with its data but the wrong server ID.
   const knowsMember = status.members.some((one) => one.id === id && one.address === address);
-  return status.hasData && knowsMember ? new NoStatusError(text) : new Error(text);
+  if (status.hasData && knowsMember) return new NoStatusError(text);
+  // The cluster may have replaced the member after the survivor stopped.
+  const mayBeReplacement =
+    status.hasData && isSameCluster(survivor, status) && !isDisklessWorker(status);
+  return mayBeReplacement ? status : new Error(text);
 }
 
 /** Queries all members of the cluster being recovered, in parallel. */
 export function queryFormerMembers(
-  members: readonly Server[],
+  survivor: Survivor,
   flags: ConnectionFlags,
 ): Promise<MemberResponse[]> {
   return Connection.use(flags, (connection) =>
     Promise.all(
-      members.map(async (member) => ({
+      survivor.members.map(async (member) => ({
         member,
-        status: statusOf(await queryServer(connection, member), members),
+        status: statusOf(await queryServer(connection, member), survivor),
       })),
     ),
   );
