@@ -9,10 +9,16 @@ import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { Configuration, defaultConfig, newRaft, silentLogger, systemClock } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
 import { newFileSnapshotStore } from '../../snapshot/index.ts';
 import { recordStartupFailure } from '../../store/failure-file.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
-import { newMux, newTCPStreamLayer, newTCPTransport } from '../../transport/index.ts';
+import {
+  newInmemTransport,
+  newMux,
+  newTCPStreamLayer,
+  newTCPTransport,
+} from '../../transport/index.ts';
 import type { TLSOptions } from '../../transport/stream/tls-stream-layer.ts';
 import { serveAdmin } from '../admin/index.ts';
 import { PROTOCOL_HEADER } from '../admin/protocol/frames.ts';
@@ -74,6 +80,18 @@ async function startNode(id: Name, hasAdmin = true) {
   const stop = () => raft.shutdown({ transferLeadership: false }).then(() => store.close());
   onTestFinished(stop);
   return { raft, fsm, stop };
+}
+
+/** Writes a term and a snapshot. Without `clusterID`, this is what an import leaves. */
+async function writeData(id: Name, servers: { id: string; address: string }[], clusterID?: string) {
+  const store = await newLMDBStore({ path: join(directory, id, 'raft') });
+  await store.setUint64(KEY_CURRENT_TERM, 2);
+  await store.close();
+  const snaps = await newFileSnapshotStore(join(directory, id), 2, silentLogger);
+  const [, trans] = newInmemTransport('');
+  const sink = await snaps.create(1, 100, 2, new Configuration(servers), 1, trans, clusterID);
+  await new ListFSM().snapshot().persist(sink);
+  await sink.close();
 }
 
 async function startOne(id: Name, tls?: TLSOptions) {
@@ -198,6 +216,45 @@ describe('quorate recover', () => {
     );
   });
 
+  it('requires a new address if the old cluster has no ID', async () => {
+    await writeData(
+      'a',
+      NAMES.map((id) => ({ id, address: peers[id] })),
+    );
+    expect(await run('a', ['--yes'])).toMatch(/^0: .*do: start this server at a new address/s);
+    // The runbook also covers an operator who moves the server only after its first start.
+    for (let start = 0; start < 2; start += 1) {
+      peers.a = await freeAddress();
+      const { raft, stop } = await startNode('a');
+      await expect.poll(() => raft.leaderWithID().id, SOON).toBe('a');
+      if (start > 0) await raft.addVoter('a', peers.a);
+      expect(raft.getConfiguration().configuration().servers).toMatchObject([{ address: peers.a }]);
+      await stop();
+    }
+  });
+
+  it('still warns about old servers if the survivor got an ID from an earlier attempt', async () => {
+    const servers = NAMES.map((id) => ({ id, address: peers[id] }));
+    await writeData('a', servers, '0123456789abcdef');
+    expect(await run('a', ['--yes'])).toMatch(
+      /^0: .*do: if Go servers .*earlier recovery, start this server at a new address/s,
+    );
+  });
+
+  it('refuses while the replacement of a member is running', async () => {
+    await writeData('a', [
+      { id: 'a', address: peers.a },
+      { id: 'replaced', address: peers.b },
+    ]);
+    await writeData('b', [{ id: 'b', address: peers.b }]);
+    const b = await startNode('b');
+    expect(await run('a', ['--yes'])).toMatch(
+      `status ${peers.b}". If that is this cluster, do not`,
+    );
+    await b.stop();
+    expect(await dryRun('a')).toMatchObject({ code: 0, isPending: false });
+  });
+
   it('rejects a directory without data', async () => {
     await mkdir(join(directory, 'a'));
     expect(await run('a', ['--yes'])).toMatch(/^2: .*found neither/);
@@ -232,7 +289,9 @@ describe('quorate recover', () => {
       'otherMembers',
       expect.arrayContaining([{ id: 'b', address: peers.b, isVoter: true, isReachable: true }]),
     );
-    expect(await run('a', flags, 'c')).toMatch(
+    const output = await run('a', flags, 'c');
+    expect(output).not.toContain('new address');
+    expect(output).toMatch(
       /^0: .*b at \S+ running without data.*bootstrap: false.*second cluster.*#recovering-from-quorum-loss/s,
     );
     const a = await startOne('a', tls);
