@@ -38,7 +38,7 @@ function compareLogs(one: Survivor, other: Survivor): number {
   return one.lastTerm - other.lastTerm || one.lastIndex - other.lastIndex;
 }
 
-/** `newest` is the server with the newest log, whose configuration may have dropped the survivor. */
+/** `newest` has the newest log, and its configuration may have dropped the survivor. */
 function rejoinAdvice({ id, loss }: Survivor, newest: Survivor): string {
   if (id !== '' && !hasMember(newest, id))
     return `${id} is no longer a member, so leave it stopped`;
