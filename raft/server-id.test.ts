@@ -21,6 +21,12 @@ describe('loadOrCreateServerID', () => {
     expect(await hasExistingState(store, store, newInmemSnapshotStore())).toBe(false);
   });
 
+  it('returns one ID to concurrent calls', async () => {
+    const store = newInmemStore();
+    const [one, other] = await Promise.all([1, 2].map(() => loadOrCreateServerID(store, 'node1')));
+    expect([other, await loadOrCreateServerID(store, 'node1')]).toEqual([one, one]);
+  });
+
   it('keeps the ID of a server that has run with a fixed localID', async () => {
     const { nodes, time, others } = await startWithLeader(3);
     await time.pass(1000);

@@ -17,6 +17,9 @@ import {
 /** Enough to tell apart the disks that one name ever has, and short enough to type. */
 const RANDOM_BYTES = 4;
 
+/** The latest call for each store. Concurrent calls would each find it empty and create an ID. */
+const latestCalls = new WeakMap<StableStore, Promise<unknown>>();
+
 /**
  * Returns the server ID that belongs to the data in a stable store, and creates one if the store is
  * empty. Use the result as `Config.localID`. No Go equivalent.
@@ -29,7 +32,7 @@ const RANDOM_BYTES = 4;
  * | --- | --- |
  * | Has a recorded ID | That ID, even if `name` has changed |
  * | Is empty | `name` with a random suffix, such as `node1-5f3a9c0e`. The ID is recorded durably, and `hasExistingState` remains false. |
- * | Has a term but no recorded ID, as after an import from Go | `name`, unchanged |
+ * | Has a term but no recorded ID, as after an import from Go | `name`, unchanged. `newRaft` records it if the configuration lists that ID at the server's address. |
  *
  * The protection has three conditions:
  *
@@ -59,7 +62,9 @@ export async function loadOrRecordServerID(
 ): Promise<ServerID> {
   checkComponents({ stable });
   checkName(name, MAX_NAME_BYTES - suffix.length);
-  return await performStep('ERR_STARTUP', 'failed to load or create the server ID', async () => {
+  const previous = latestCalls.get(stable);
+  const call = performStep('ERR_STARTUP', 'failed to load or create the server ID', async () => {
+    await previous;
     const identity = await readRecord(stable, IDENTITY);
     if (identity.serverID !== '') return identity.serverID;
     if ((await readUint64(stable, KEY_CURRENT_TERM)) > 0) return name;
@@ -67,6 +72,8 @@ export async function loadOrRecordServerID(
     await writeRecord(stable, IDENTITY, { ...identity, serverID });
     return serverID;
   });
+  latestCalls.set(stable, Promise.allSettled([call]));
+  return await call;
 }
 
 function checkName(name: string, maxBytes: number): void {
