@@ -159,7 +159,7 @@ describe('quorate recover', () => {
     const recovered = await start();
     expect([recovered.machine.get('kept'), recovered.machine.get('lost')]).toEqual([1, undefined]);
     await recovered.replica.apply({ set: ['new', 1] }, GENEROUS_MS);
-    expect(recovered.replica.raft?.clusterID()).not.toBe(oldID);
+    expect(recovered.replica.raft?.clusterID().slice(8)).not.toBe(oldID.slice(8));
   });
 
   it('recovers a Raft node only after quorum loss and operator confirmation', async () => {
@@ -203,6 +203,7 @@ describe('quorate recover', () => {
     expect(await run('a', [], 'c, b')).toMatch(steps);
     const recovered = await startNode('a');
     expect(recovered.fsm.applied).toContain('kept');
+    expect(recovered.raft.clusterID().slice(8)).toBe(oldID.slice(8));
     expect(await run('b', ['--yes'])).toMatch(/^1: .*a belongs to another cluster/s);
     await truncate(join(directory, 'c', 'raft', 'data.mdb'), 100);
     expect(await run('c', ['--yes'])).toMatch(/^1: .*the data is corrupt/s);

@@ -110,6 +110,16 @@ it('separates a server that lost entries from one that was recovered with them',
   expect((await corrupt.start()).clusterID).not.toBe((await intact.start()).clusterID);
 });
 
+it('refuses to give up entries if the configuration has other servers', async () => {
+  const { node, store, snaps } = await survivor('missing');
+  const { config, fsm, transport } = node;
+  const before = await snaps.list();
+  await expect(
+    recoverCluster(config, fsm, store, store, snaps, transport, voters('a', 'b'), ACCEPT),
+  ).rejects.toThrow('a configuration that contains only this server');
+  expect([store.writes, await snaps.list()]).toEqual([[], before]);
+});
+
 it('logs the lost entries to logOutput if the config has no logger', async () => {
   const { node, store, snaps } = await survivor('missing');
   const lines: string[] = [];
