@@ -12,6 +12,15 @@ export const membershipMutants: readonly Mutant[] = [
     test: 'raft/core/membership/membership.test.ts',
   },
   {
+    name: 'interrupted-join-refused',
+    title: 'a cluster without an ID refuses a server whose join was interrupted',
+    file: 'raft/core/membership/new-server.ts',
+    find: "node.clusterID === '' && !rpcHeader.clusterID?.length",
+    replace: 'false',
+    search: 'raft',
+    test: 'raft/test/migrated-clusters.test.ts',
+  },
+  {
     name: 'old-configuration-commits',
     title: "a leader commits using the previous configuration's quorum",
     file: 'raft/core/membership/membership.ts',

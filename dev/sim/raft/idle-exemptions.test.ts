@@ -18,7 +18,7 @@ it.each([
 });
 
 it('excuses only the cluster mismatch of a server from before a recovery', () => {
-  const old = { mayLackClusterID: false, oldClusterID: '0a' };
+  const old = { onlyOneHasClusterID: false, oldClusterID: '0a' };
   const mismatch = new RaftError('ERR_SERVER_NOT_READY', 'server "d" belongs to cluster 0a.');
   const timeout = new RaftError('ERR_SERVER_NOT_READY', 'no response');
   expect(exemptionForRefusal(mismatch, old)).toBe('old-cluster-id');
@@ -27,3 +27,14 @@ it('excuses only the cluster mismatch of a server from before a recovery', () =>
   expect(exemptionForRefusal(mismatch, { ...old, oldClusterID: '0b' })).toBeNull();
   expect(exemptionForRefusal(mismatch, { ...old, oldClusterID: null })).toBeNull();
 });
+
+it.each([
+  [true, 'no-cluster-id'],
+  [false, null],
+])(
+  'excuses refused data only if exactly one side has an ID (%s)',
+  (onlyOneHasClusterID, expected) => {
+    const error = new RaftError('ERR_SERVER_NOT_READY', 'Run "quorate reset DIR" on that server');
+    expect(exemptionForRefusal(error, { onlyOneHasClusterID, oldClusterID: null })).toBe(expected);
+  },
+);

@@ -25,8 +25,8 @@ export function exemptionForLoss(
 
 /** What the simulator knows about the data of a server that is being added. */
 interface Newcomer {
-  /** True if no cluster ID can prove where the server's data came from. */
-  readonly mayLackClusterID: boolean;
+  /** True if either the leader or the server has a cluster ID, but not both. */
+  readonly onlyOneHasClusterID: boolean;
   /** The server's cluster ID if a recovery has replaced that ID, and otherwise `null`. */
   readonly oldClusterID: string | null;
 }
@@ -34,8 +34,8 @@ interface Newcomer {
 /** Returns an exemption if `addVoter` was right to refuse the server with this error. */
 export function exemptionForRefusal(error: Error | null, newcomer: Newcomer): Exemption | null {
   if (error === null || !hasCode(error, 'ERR_SERVER_NOT_READY')) return null;
-  const { mayLackClusterID, oldClusterID } = newcomer;
-  if (mayLackClusterID && error.message.includes('reset DIR')) return 'no-cluster-id';
+  const { onlyOneHasClusterID, oldClusterID } = newcomer;
+  if (onlyOneHasClusterID && error.message.includes('reset DIR')) return 'no-cluster-id';
   if (oldClusterID === null) return null;
   // Only the text of the server's ERR_CLUSTER_MISMATCH reaches the leader.
   return error.message.includes(`belongs to cluster ${oldClusterID}`) ? 'old-cluster-id' : null;

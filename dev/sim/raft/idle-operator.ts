@@ -36,11 +36,18 @@ export interface IdleTiming {
 interface Operation extends Action {
   readonly maxCalls: number;
   readonly retryMs: number;
-  call(raft: RaftNode): Future<unknown>;
+  call(raft: RaftNode, leader: SimNode): Future<unknown>;
   /** Judges the result of a call. */
   isDone(error: Error | null): boolean;
   /** Returns an exemption if the call was right to fail. */
   exemptionFor?(error: Error | null): Exemption | null;
+}
+
+/** Returns true if the replies of `node` reach the leader with a cluster ID. */
+function sendsClusterID(node: SimNode, leader: SimNode): boolean {
+  const { legacyNodes } = node.world.network;
+  if (legacyNodes.has(node.address) || legacyNodes.has(leader.address)) return false;
+  return (node.raft?.clusterID() ?? node.clusterID) !== '';
 }
 
 /**
@@ -93,16 +100,20 @@ export class IdleOperator {
   }
 
   #add(node: SimNode): Promise<void> {
+    let onlyOneHasClusterID = false;
     return this.#perform({
       kind: 'add',
       id: node.id,
       maxCalls: MAX_CHANGE_CALLS,
       retryMs: CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs,
-      call: (raft) => raft.addVoter(node.id, node.address),
+      call: (raft, leader) => {
+        onlyOneHasClusterID = (raft.clusterID() !== '') !== sendsClusterID(node, leader);
+        return raft.addVoter(node.id, node.address);
+      },
       isDone: (error) => error === null,
       exemptionFor: (error) =>
         exemptionForRefusal(error, {
-          mayLackClusterID: node.world.profile.oldNodes || !node.knowsCluster,
+          onlyOneHasClusterID,
           oldClusterID: this.#recoveries.isInOldCluster(node) ? node.clusterID : null,
         }),
     });
@@ -159,10 +170,11 @@ export class IdleOperator {
   }
 
   async #callLeader(call: Operation['call']): Promise<Error | null> {
-    const { process, raft } = (await this.#leader()) ?? {};
-    if (!process || !raft) return new Error('there is no leader');
+    const leader = await this.#leader();
+    if (!leader?.process || !leader.raft) return new Error('there is no leader');
+    const { process, raft } = leader;
     const results: (Error | null)[] = [];
-    process.deliver(0, async () => void results.push(await call(raft).error()));
+    process.deliver(0, async () => void results.push(await call(raft, leader).error()));
     await this.#timing.waitFor(() => results.length > 0 || !process.isAlive);
     const [result = new Error('the call did not settle')] = results;
     return result;

@@ -35,6 +35,8 @@ export interface SimulationOptions {
   readonly proxyShare?: number;
   /** Whether an operator resizes, restores and recovers the cluster, and replaces disks. */
   readonly hasOperator?: boolean;
+  /** Whether the cluster has no ID until it is recovered. Requires a single initial voter. */
+  readonly isMigrated?: boolean;
   /** Whether the operator brings emptied servers back under their old IDs, which loses writes. */
   readonly reusesIDs?: boolean;
   /**

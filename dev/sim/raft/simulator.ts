@@ -34,8 +34,9 @@ import {
 import { Workload } from './clients/workload.ts';
 import { IdleOperator } from './idle-operator.ts';
 import { Neighbors } from './neighbors.ts';
+import { compactBootstrapEntry } from './operator/migration.ts';
 import { Operator } from './operator/operator.ts';
-import { hasOperator, operatorFaultTiming, operatorRun } from './operator/operator-runs.ts';
+import { drawOperatorRun, hasOperator, operatorFaultTiming } from './operator/operator-runs.ts';
 import { Recoveries } from './operator/recoveries.ts';
 import { Replacements } from './operator/replacements.ts';
 import { withOwnState } from './own-state.ts';
@@ -189,6 +190,7 @@ class Simulation {
   }
 
   readonly #prepare: Prepare = async (node, process, parts) => {
+    if (this.#options.isMigrated) await compactBootstrapEntry(node, parts);
     await this.#replacements.loadID(node, parts);
     if (this.#recoveries.isRequested(node)) await this.#recoveries.perform(node, parts);
     let prepared = await this.#durable.prepare(node, process, withOwnState(node, parts));
@@ -366,9 +368,16 @@ class Simulation {
   /**
    * Checks that every member knows the cluster ID, unless old nodes could have dropped it.
    * Non-members are skipped: after an abandoned join, a server's log may end before the ID.
+   * A migrated cluster must not have an ID until it is recovered.
    */
   #checkClusterID(): void {
     const { nodes, world } = this.#cluster;
+    if (this.#options.isMigrated && !this.#recoveries.hasBegun) {
+      for (const { id } of nodes.filter(({ knowsCluster }) => knowsCluster)) {
+        this.#checker.violated('one-cluster-id', `${id} has a cluster ID in a migrated cluster`);
+      }
+      return;
+    }
     const members = this.#members();
     for (const { id, raft } of nodes) {
       if (!members.has(id)) continue;
@@ -440,7 +449,7 @@ class Simulation {
 /** Runs one simulation. Violations are returned in the result, not thrown. */
 export async function runSimulation(options: SimulationOptions): Promise<SimulationResult> {
   if (isUnconstrained(options) && hasOperator(options.seed))
-    return new Simulation({ ...options, ...operatorRun(options.seed) }).run();
+    return new Simulation({ ...options, ...drawOperatorRun(options.seed) }).run();
   const durableShare = isUnconstrained(options) ? drawDurableShare(options.seed) : 0;
   const builderShare = isUnconstrained(options) ? drawBuilderShare(options.seed) : 0;
   const proxyShare = isUnconstrained(options) ? PROXY_SHARE : 0;

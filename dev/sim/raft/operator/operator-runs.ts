@@ -15,6 +15,8 @@ import type { SimulationOptions } from '../run-options.ts';
 
 /** Fraction of unconstrained runs that have an operator. */
 const OPERATOR_FRACTION = 0.15;
+/** Fraction of the runs with an operator whose cluster has no ID. */
+const MIGRATED_FRACTION = 0.3;
 /** Long enough for several procedures, each of which may need an election. */
 const DURATION_MS = 4_000;
 
@@ -65,4 +67,18 @@ export function operatorRun(seed: number): SimulationOptions {
   // With more frequent faults, few procedures would finish.
   const faultIntervalMs = oneOf(random, [150, 300, 600]);
   return { seed, hasOperator: true, durationMs: DURATION_MS, faults, faultIntervalMs, profile };
+}
+
+/** Like {@link operatorRun}, in a cluster that has migrated from Go and has no cluster ID. */
+export function migratedRun(seed: number): SimulationOptions {
+  const run = operatorRun(seed);
+  const spares = randomInteger(randomStreams(seed)('migrated run'), 2, 4);
+  const profile = { ...run.profile, nodes: 1, spares, oldNodes: false };
+  return { ...run, isMigrated: true, profile };
+}
+
+/** Returns the options of an unconstrained run that has an operator. */
+export function drawOperatorRun(seed: number): SimulationOptions {
+  const isMigrated = randomStreams(seed)('is migrated').next() < MIGRATED_FRACTION;
+  return isMigrated ? migratedRun(seed) : operatorRun(seed);
 }

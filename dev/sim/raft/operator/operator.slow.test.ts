@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { describeFailure, runSimulation } from '../simulator.ts';
-import { operatorRun } from './operator-runs.ts';
+import { migratedRun, operatorRun } from './operator-runs.ts';
 
 /** Trace lines that show a procedure, or a fault that is aimed at one. */
 const EXPECTED = [
@@ -36,6 +36,13 @@ it('reaches every kind of history without a violation', async () => {
     missing = missing.filter((pattern) => !result.trace.some((line) => pattern.test(line)));
   }
   expect(missing).toEqual([]);
+});
+
+it('maintains a cluster that has no cluster ID', async () => {
+  for (let seed = 1; seed <= 5; seed += 1) {
+    const result = await runSimulation(migratedRun(seed));
+    expect(result.violation, describeFailure(result)).toBeNull();
+  }
 });
 
 it('reports lost writes if emptied servers keep their IDs, and none with new IDs', async () => {

@@ -180,6 +180,8 @@ export class Operator {
     const survivor = findSurvivor(cluster, this.#random);
     if (survivor === undefined) return;
     this.#note(`recovers the cluster from ${survivor.id}`);
+    // Without a cluster ID, only new addresses keep out the old cluster's delayed requests.
+    if (!survivor.knowsCluster) for (const node of cluster.nodes) node.address += '-new';
     this.#recoveries.request(survivor);
     for (const node of cluster.nodes) if (node !== survivor) this.#replaceDisk(node);
     while (!survivor.isLeader) yield POLL_MS;

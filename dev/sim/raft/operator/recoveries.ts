@@ -14,19 +14,23 @@ import type { SupervisedCluster } from '../../../../testing/sim/world/supervised
  * there is one. Recovering it loses no committed entry and reuses no term, so the invariants
  * continue to apply.
  */
-export function findSurvivor({ nodes }: SupervisedCluster, random: Random): SimNode | undefined {
+export function findSurvivor(
+  { nodes, world }: SupervisedCluster,
+  random: Random,
+): SimNode | undefined {
   const termOf = ({ stableDisk }: SimNode): number => stableDisk.durable.number('CurrentTerm');
   const isAtLeastAsNew = (one: SimNode, other: SimNode): boolean =>
     termOf(one) >= termOf(other) && isUpToDate(endOf(one.disk.durable), endOf(other.disk.durable));
   const candidates = nodes.filter((one) => nodes.every((other) => isAtLeastAsNew(one, other)));
-  // A cluster that is recovered before it has an ID never gets one, which the final checks reject.
+  // A server without a cluster ID may be running Go, whose recovery is not simulated.
   return oneOf(
     random,
-    candidates.filter(({ knowsCluster }) => knowsCluster),
+    candidates.filter(({ knowsCluster }) => knowsCluster || !world.profile.oldNodes),
   );
 }
 
-function aloneIn({ id, address }: SimNode): Configuration {
+/** Returns the configuration in which a server is the sole voter. */
+export function aloneIn({ id, address }: SimNode): Configuration {
   return new Configuration([{ id, address }]);
 }
 
@@ -41,6 +45,11 @@ export class Recoveries {
     this.#oldClusterIDs.add(node.clusterID);
     const { index } = endOf(node.disk.durable);
     node.world.checker.recovering(node, { index, configuration: aloneIn(node) });
+  }
+
+  /** True once the operator has requested any recovery. */
+  get hasBegun(): boolean {
+    return this.#oldClusterIDs.size > 0;
   }
 
   /** True if `node` must be recovered before it starts. */
