@@ -15,6 +15,7 @@ import { checkImport } from './loading.ts';
 import {
   deadCitations,
   deadLinks,
+  exampleProblems,
   exportTargets,
   fileListProblems,
   npmCommand,
@@ -38,9 +39,12 @@ async function install(folder: string, tarball: string): Promise<void> {
   await copyFile(smoke, join(folder, 'smoke.js'));
 }
 
-function checkFiles({ files, unpackedSize }: Packed, targets: readonly string[]): void {
+async function checkFiles(
+  { files, unpackedSize }: Packed,
+  targets: readonly string[],
+): Promise<void> {
   const paths = files.map(({ path }) => path);
-  const problems = fileListProblems(paths, targets);
+  const problems = [...fileListProblems(paths, targets), ...(await exampleProblems(paths))];
   if (unpackedSize > MAX_BYTES || files.length > MAX_FILES) {
     const found = `${unpackedSize} in ${files.length}`;
     problems.push(`expected at most ${MAX_BYTES} bytes in ${MAX_FILES} files, got ${found}`);

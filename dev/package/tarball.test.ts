@@ -3,6 +3,7 @@ import { allPaths, readText } from '../lint/source-tree.ts';
 import {
   deadCitations,
   deadLinks,
+  exampleProblems,
   exportTargets,
   fileListProblems,
   MAINTAINER_PAGES,
@@ -53,6 +54,13 @@ describe('tarball checks', () => {
     ]);
   });
 
+  it('requires the files that raft-kv imports, and rejects other example code', async () => {
+    const problems = await exampleProblems(['examples/raft-kv/server.ts', 'examples/kv/app.ts']);
+    expect(problems).toContain('examples/raft-kv/fsm.ts is missing');
+    expect(problems).toContain('examples/kv/app.ts does not belong in the tarball');
+    expect(problems.join()).not.toContain('server.ts');
+  });
+
   it('reports links to files missing from the tarball', () => {
     const texts = new Map([
       ['README.md', '[a](docs/a.md) [b](docs/b.md#b) [c](https://example.com) [d](docs)'],
@@ -73,7 +81,7 @@ describe('tarball checks', () => {
 
   it('finds no broken links in the published documents', () => {
     const shipped = allPaths()
-      .filter((path) => /^(docs\/.*|[A-Z]+\.md|LICENSE|examples\/raft-kv\/README\.md)$/.test(path))
+      .filter((path) => /^(docs\/.*|[A-Z]+\.md|LICENSE|examples\/raft-kv\/.*)$/.test(path))
       .filter((path) => !MAINTAINER_PAGES.test(path));
     const documents = shipped.filter((path) => path.endsWith('.md'));
     const texts = new Map(documents.map((path) => [path, readText(path)] as const));

@@ -1,9 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import process from 'node:process';
+import { build } from 'esbuild';
 import { brokenCitations, brokenLinks } from '../lint/documents.ts';
 
 /** Files that users do not need, or that their test runners could pick up by accident. */
-const UNWANTED = /\.(test|config)\.|(^|\/)(dev|node_modules)\/|(^|\/)examples\/.*\.[jt]s$/;
+const UNWANTED = /\.(test|config)\.|(^|\/)(dev|node_modules)\/|\/examples\/.*\.[jt]s$/;
+const EXAMPLE_SOURCE = /^examples\/.*\.[jt]s$/;
 /** Pages for people who change quorate, which stay in the repository. */
 export const MAINTAINER_PAGES = /^(CONTRIBUTING\.md$|docs\/maintainers\/)/;
 /** Generated CLI assets that no module imports. */
@@ -73,6 +75,24 @@ export function fileListProblems(files: readonly string[], targets: Iterable<str
     ...[...wanted, ...targets]
       .filter((file) => !included.has(file))
       .map((file) => `${file} is missing`),
+  ];
+}
+
+/** Reports any difference between a tarball's example code and the files that raft-kv imports. */
+export async function exampleProblems(files: readonly string[]): Promise<string[]> {
+  const { metafile } = await build({
+    entryPoints: ['examples/raft-kv/server.ts'],
+    bundle: true,
+    packages: 'external',
+    format: 'esm',
+    metafile: true,
+    write: false,
+  });
+  const imported = Object.keys(metafile.inputs);
+  const unwanted = files.filter((file) => EXAMPLE_SOURCE.test(file) && !imported.includes(file));
+  return [
+    ...unwanted.map((file) => `${file} does not belong in the tarball`),
+    ...imported.filter((file) => !files.includes(file)).map((file) => `${file} is missing`),
   ];
 }
 
