@@ -13,14 +13,14 @@ tls:
 
 # Restricts the Raft port (TCP 7400) of replicas and workers to this release's pods, and allows all
 # other ports, even in a namespace that denies traffic by default. It has no effect unless the
-# network plugin enforces it. See docs/operations/deployment.md#network-policy.
+# network plugin enforces it. See docs/operations/kubernetes.md#network-policy.
 networkPolicy:
   enabled: true
   # Who else may connect, as in the `from` list of a NetworkPolicy: [{ ipBlock: { cidr: 10.8.0.0/24 } }].
   peers: []
 
 # Kubernetes does not allow changing these on an existing StatefulSet. To grow the volumes, see
-# docs/operations/deployment.md#grow-the-volumes.
+# docs/operations/kubernetes.md#grow-the-volumes.
 storage:
   size: 10Gi
   className: ''

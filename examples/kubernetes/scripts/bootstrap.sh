@@ -26,7 +26,7 @@ has_formed() {
 refuse() {
   set_control bootstrap=false bootstrapVolumes=
   fail "$1 If its data is lost, use restore.sh. To start over with an empty cluster, see" \
-    'docs/operations/deployment.md#uninstall.'
+    'docs/operations/kubernetes.md#uninstall.'
 }
 
 withdraw_permission() {

@@ -19,7 +19,7 @@ are_scheduled() {
       | "\($pod) cannot be scheduled: \(.message | split(". ")[0])"]
     | .[], (select(any(contains("topology spread")))
       | "each replica needs its own node: add or uncordon one, or set allowSharedNodes=true " +
-        "(see docs/operations/deployment.md#replica-placement)")'
+        "(see docs/operations/kubernetes.md#replica-placement)")'
 }
 
 # A deleted claim keeps its data only until its pod stops.

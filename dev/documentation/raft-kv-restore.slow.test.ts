@@ -1,0 +1,66 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { findPorts, NAMES, retry } from '../../examples/demo/servers.ts';
+import { RaftServers } from '../../examples/raft-kv/demo-servers.ts';
+import { DISASTER_RECOVERY, runbookCommands } from './runbook-commands.ts';
+import { quorate, readFrom } from './runbook-operator.ts';
+
+const SERVER = new URL('../../dist/examples/raft-kv/server.js', import.meta.url);
+const RUNBOOK_NAMES = { node1: 'a', node2: 'b', node3: 'c' };
+const directory = mkdtempSync(join(tmpdir(), 'quorate-raft-kv-restore-'));
+const backup = join(directory, 'backup.tar.gz');
+const servers = new RaftServers(await findPorts(7651), directory, SERVER);
+
+afterAll(async () => {
+  await servers.close();
+  rmSync(directory, { recursive: true });
+});
+
+async function run(...args: string[]): Promise<string> {
+  const { code, out, err } = await quorate(args);
+  expect(code, out + err).toBe(0);
+  return out;
+}
+
+/** Runs a server command on each server that its comment names. */
+async function runOnServers(words: readonly string[]): Promise<void> {
+  const names = NAMES.filter((name) => words.includes(RUNBOOK_NAMES[name]));
+  await Promise.all(
+    names.map((name) => (words.includes('init') ? servers.init(name) : servers.launch(name))),
+  );
+}
+
+/** Repeats the restore if an election on a busy machine interrupts it, as the runbook says. */
+async function restore(args: readonly string[]): Promise<void> {
+  for (const name of NAMES) await servers.ready(name);
+  const { code, out, err } = await quorate([...args, '--yes', '--skip-save']);
+  if (code === 3 || code === 4) await restore(args);
+  else expect(code, out + err).toBe(0);
+}
+
+it('restores raft-kv by following "All data is gone"', async () => {
+  await servers.bootstrap();
+  await retry(() => servers.write('node1', [['before', '1']]));
+  await retry(() => run('backup', servers.address('node1'), backup));
+  for (const name of NAMES) await servers.loseDisk(name);
+
+  const placeholders = new Map([
+    ['FILE', backup],
+    ['127.0.0.1:7001', servers.address('node1')],
+    [
+      'BACKUP-CLUSTER-ID',
+      readFrom(await run('inspect', backup), /(?<=cluster\D*?\s)[\da-f-]{16,}/i),
+    ],
+  ]);
+  for (const words of runbookCommands(DISASTER_RECOVERY, 'Restore raft-kv into a new cluster')) {
+    if (words[0] === 'node') await runOnServers(words);
+    else await restore(words.map((word) => placeholders.get(word) ?? word));
+  }
+
+  await retry(() => servers.write('node2', [['after', '2']]));
+  for (const name of NAMES) {
+    expect(Object.fromEntries(await servers.records(name))).toEqual({ before: '1', after: '2' });
+  }
+});
