@@ -26,7 +26,14 @@ const PAUSE_MS = 50;
 function createProject(project: string): URL {
   const { filename } = pack('--ignore-scripts', '--pack-destination', project);
   writeFileSync(join(project, 'package.json'), JSON.stringify({ type: 'module' }));
-  const install = npmCommand('install', '--no-audit', '--no-fund', `./${filename}`, 'fastify@5');
+  const install = npmCommand(
+    'install',
+    '--no-audit',
+    '--no-fund',
+    `./${filename}`,
+    'fastify@5',
+    'msgpackr@2',
+  );
   execFileSync(...install, { cwd: project });
   mkdirSync(join(project, 'raft-kv'));
   const sources = readdirSync(join(ROOT, 'examples/raft-kv'))
