@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { voters } from '../../../dev/fixtures/core.ts';
+import { entry, voters } from '../../../dev/fixtures/core.ts';
 import { stoppedNode, storeSnapshot } from '../../../dev/fixtures/recovery.ts';
 import { ListFSM } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -118,6 +118,26 @@ it('refuses to give up entries if the configuration has other servers', async ()
     recoverCluster(config, fsm, store, store, snaps, transport, voters('a', 'b'), ACCEPT),
   ).rejects.toThrow('a configuration that contains only this server');
   expect([store.writes, await snaps.list()]).toEqual([[], before]);
+});
+
+it('refuses other servers after an earlier loss, until the log has moved past it', async () => {
+  const { node, store, snaps, recover, start } = await survivor('missing');
+  const recoverBoth = () =>
+    recoverCluster(
+      node.config,
+      new ListFSM(),
+      store,
+      store,
+      snaps,
+      node.transport,
+      voters('a', 'b'),
+    );
+  for (const step of [() => recover(ACCEPT), recover, start]) {
+    await step();
+    await expect(recoverBoth()).rejects.toThrow('an earlier recovery gave up entries');
+  }
+  await store.storeLogs([entry(5, 2)]);
+  await recoverBoth();
 });
 
 it('logs the lost entries to logOutput if the config has no logger', async () => {
