@@ -22,8 +22,10 @@ export function messageOf(error: unknown): string {
   return Object(error).message || String(error);
 }
 
-// Use only a share of a peer's connections. Close idle ones soon: a stopping peer waits for that.
-const agent = new Agent({ keepAlive: true, maxSockets: 256, timeout: 1000 });
+/** Idle connections close soon, because a stopping peer waits for that. */
+export const IDLE_TIMEOUT_MS = 1000;
+// Use only a share of a peer's connections.
+const agent = new Agent({ keepAlive: true, maxSockets: 256, timeout: IDLE_TIMEOUT_MS });
 
 /** Sends a POST request to another server, or a GET request if `body` is null. Never retries. */
 export async function callPeer<Reply>(

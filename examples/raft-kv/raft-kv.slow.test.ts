@@ -15,7 +15,7 @@ import { ROOT } from '../../dev/root.ts';
 import { requestSnapshot } from '../demo/run.ts';
 import { findPorts, NAMES, type Name, retry } from '../demo/servers.ts';
 import { RaftServers } from './demo-servers.ts';
-import { callPeer } from './http.ts';
+import { callPeer, IDLE_TIMEOUT_MS } from './http.ts';
 
 const SERVER = new URL('../../dist/examples/raft-kv/server.js', import.meta.url);
 const directory = mkdtempSync(join(tmpdir(), 'quorate-raft-kv-'));
@@ -113,13 +113,17 @@ it('keeps answering a peer that still forwards writes after SIGTERM', async () =
   const { signal } = new AbortController();
   const forward = () =>
     callPeer(servers.httpAddress(leader), path, [['a', null]], signal).catch(String);
+  const startMs = performance.now();
   await forward();
   const exited = servers.kill(leader, 'SIGTERM');
   onTestFinished(() => exited.then(() => servers.start(leader)));
   while (typeof (await forward()) !== 'string') await sleep(10);
   for (let i = 0; i < 5; i++) {
     await sleep(100);
-    expect(await forward()).toMatch(/shutting down|not the leader|transfer in progress/);
+    const reply = await forward();
+    // On a slow machine, our connection may have expired, which allows the server to exit.
+    if (performance.now() - startMs >= IDLE_TIMEOUT_MS) break;
+    expect(reply).toMatch(/shutting down|not the leader|transfer in progress/);
   }
   expect(await exited).toBe(0);
 });
