@@ -76,6 +76,8 @@ export async function underLoad<T>(
   let passed = false;
   try {
     await cluster.leader();
+    // Only one node is bootstrapped. The others cannot replace it until they have the configuration.
+    await cluster.waitForProgress();
     cluster.watchTerms();
     const note = (text: string) => console.log(`  ${text}`);
     const result = await scenario({ cluster, clients, random: seededRandom(seed), note });
