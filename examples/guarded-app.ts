@@ -1,8 +1,11 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import fastify, { type FastifyInstance } from 'fastify';
 import { MAX_CONNECTIONS, validateRequest } from './http-guard.ts';
 
 /** A connection is closed if its request takes this long to arrive, or if it stalls this long. */
 const TIMEOUT_MS = 60_000;
+/** Enough event loop turns to accept a full listen backlog. */
+const MAX_HELD_TURNS = 512;
 
 /**
  * Creates a Fastify app that rejects cross-site requests and limits its connections.
@@ -17,7 +20,15 @@ export function guardedApp(names: readonly string[] = []): FastifyInstance {
     ajv: { customOptions: { coerceTypes: false } },
   });
   app.server.maxConnections = MAX_CONNECTIONS;
+  // Node.js accepts one connection per event loop turn, so busy clients can starve new ones. Hold
+  // requests until a whole turn has passed without a new connection.
+  let newConnections = 0;
+  app.server.on('connection', () => {
+    newConnections += 1;
+    setImmediate(() => setImmediate(() => newConnections--));
+  });
   app.addHook('onRequest', async ({ method, headers }, reply) => {
+    for (let turns = 0; newConnections > 0 && turns < MAX_HELD_TURNS; turns += 1) await nextTurn();
     const error = validateRequest(method, headers, names);
     return error === null ? undefined : reply.code(403).send(`${error}\n`);
   });

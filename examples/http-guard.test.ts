@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import net from 'node:net';
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { guardedApp } from './guarded-app.ts';
 import { validateRequest } from './http-guard.ts';
@@ -75,4 +76,22 @@ it('keeps the connections of 500 clients alive', async () => {
     client.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
     expect(String(await once(client, 'data'))).toMatch(/connection: keep-alive/i);
   }
+});
+
+it.each([
+  ['holds a request until a burst of connections has been accepted', 100, true],
+  ['does not hold a request for as long as connections keep arriving', 2000, false],
+])('%s', async (_, burst, isHeldThroughout) => {
+  const app = guardedApp();
+  onTestFinished(() => app.close());
+  let accepted = 0;
+  await app.get('/', async () => accepted).ready();
+  const response = app.inject('/').then(({ body }) => Number(body));
+  for (; accepted < burst; accepted += 1) {
+    const socket = new net.Socket();
+    app.server.emit('connection', socket);
+    socket.destroy();
+    await setImmediate();
+  }
+  expect((await response) === burst).toBe(isHeldThroughout);
 });
