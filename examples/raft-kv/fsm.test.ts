@@ -25,3 +25,8 @@ it('explains that it cannot read JSON', async () => {
   const reader = Readable.from([Buffer.from('{"type":"write","changes":[["é",""]]}\n')]);
   await expect(new KeyValueFSM().restore(reader)).rejects.toThrow('JSON, not MessagePack');
 });
+
+it('rejects an unreadable backup before it is restored', async () => {
+  const reader = Readable.from([Buffer.from('{}\n')]);
+  await expect(new KeyValueFSM().checkRestore(reader)).rejects.toThrow('JSON, not MessagePack');
+});

@@ -108,6 +108,11 @@ export class KeyValueFSM implements BatchingFSM {
     };
   }
 
+  /** Without this check, restoring an unreadable backup would stop the leader. */
+  checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    return new KeyValueFSM().restore(reader);
+  }
+
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     // Replace the state in one step, so that a concurrent read never sees half of a snapshot.
     const restored = new KeyValueFSM();

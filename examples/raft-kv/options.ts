@@ -15,17 +15,7 @@ const USAGE = `usage: server.js [init] --data DIR --join HOST:PORT,... [options]
   --tls-ca, --tls-cert, --tls-key  PEM files for mutual TLS on the Raft port, but not on HTTP
   --trailing-logs  the number of log entries to keep after a snapshot (default: 10240)`;
 
-export interface Options {
-  readonly isInit: boolean;
-  readonly name: string;
-  readonly directory: string;
-  readonly raftAddress: string;
-  readonly httpAddress: string;
-  /** The HTTP addresses of the other servers. */
-  readonly peers: readonly string[];
-  readonly trailingLogs: number;
-  readonly tls: TLSOptions | null;
-}
+export type Options = ReturnType<typeof parseOptions>;
 
 function readTLS(ca?: string, cert?: string, key?: string): TLSOptions | null {
   if ((ca ?? cert ?? key) === undefined) return null;
@@ -35,7 +25,7 @@ function readTLS(ca?: string, cert?: string, key?: string): TLSOptions | null {
 }
 
 /** Parses the command line, or prints the usage and exits. */
-export function parseOptions(): Options {
+export function parseOptions() {
   try {
     const { values, positionals } = parseArgs({
       allowPositionals: true,
@@ -71,6 +61,7 @@ export function parseOptions(): Options {
       directory: values.data,
       raftAddress: values.raft,
       httpAddress: values.http,
+      /** The HTTP addresses of the other servers. */
       peers,
       trailingLogs: Number(values['trailing-logs'] || defaultConfig().trailingLogs),
       tls: readTLS(values['tls-ca'], values['tls-cert'], values['tls-key']),
