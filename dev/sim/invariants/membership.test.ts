@@ -41,6 +41,24 @@ function leadWithoutC(fixture: CheckerFixture): void {
 
 const withoutA = new Configuration(members.servers.filter(({ id }) => id !== 'a'));
 
+/** Recovers the cluster from a, which sends the new cluster ID. Then `id` sends the old one. */
+function sendOldClusterID(fixture: CheckerFixture, id: string): void {
+  const send = (from: string, clusterID: string): void => {
+    const rpcHeader = { ...header(from), clusterID: utf8(clusterID) };
+    const beat = new AppendEntriesRequest({ term: 1, rpcHeader: header('c') });
+    fixture.checker.replySent(
+      `sim:${from}`,
+      'sim:c',
+      beat,
+      new AppendEntriesResponse({ rpcHeader }),
+    );
+  };
+  send('a', 'old');
+  fixture.checker.recovering(fixture.node('a'), { index: 1, configuration: members });
+  send('a', 'new');
+  send(id, 'old');
+}
+
 /** Scenarios for the invariants in `testing/sim/invariants/membership`. */
 const scenarios: Scenarios = {
   'rejects members with different cluster IDs': breaks('one-cluster-id', (fixture) => {
@@ -55,6 +73,15 @@ const scenarios: Scenarios = {
       );
     }
   }),
+
+  'accepts the old cluster ID from an emptied server after a recovery': passes((fixture) =>
+    sendOldClusterID(fixture, 'b'),
+  ),
+
+  'rejects the old cluster ID from the survivor of a recovery': breaks(
+    'one-cluster-id',
+    (fixture) => sendOldClusterID(fixture, 'a'),
+  ),
 
   'rejects a leader accepting its own heartbeat': breaks('own-requests-rejected', (fixture) => {
     fixture.elect(1);

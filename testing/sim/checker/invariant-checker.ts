@@ -67,7 +67,7 @@ export interface Watcher {
   /** A user submitted a snapshot to restore. */
   offered?(state: FSMState): void;
   /** An operator is recovering the cluster from one server. All others have been emptied. */
-  recovering?(): void;
+  recovering?(survivor: NodeView): void;
   /** A recovery applied an entry, which may not have been committed, resulting in `state`. */
   replayed?(state: FSMState): void;
   /** A client started a call. */
@@ -301,7 +301,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   /** An operator is recovering the cluster from `node`, whose log ends at `recovery.index`. */
   recovering(node: NodeView, recovery: ConfigurationFact): void {
     this.facts.recordRecovery(node, recovery);
-    for (const handler of this.#handlersFor('recovering')) handler();
+    for (const handler of this.#handlersFor('recovering')) handler(node);
   }
 
   /** A recovery applied an entry. */

@@ -12,14 +12,20 @@ export const oneClusterID: Invariant = {
   source: 'docs/migration/differences-from-go.md#cluster-ids',
   watch(_facts, violated) {
     let known = '';
+    let survivorID = '';
+    const replaced = new Set<string>();
     const check = ({ id }: NodeView, { clusterID }: RPCHeader): void => {
       const sent = utf8ToString(clusterID ?? null);
       if (sent === '' || sent === known) return;
+      // A delayed request from before the recovery can give an emptied server the old ID.
+      if (replaced.has(sent) && id !== survivorID) return;
       if (known !== '') violated(`${id} sent cluster ID ${sent}, but other servers sent ${known}`);
       known = sent;
     };
     return {
-      recovering() {
+      recovering({ id }) {
+        survivorID = id;
+        replaced.add(known);
         known = '';
       },
       requestSent: (node, { rpcHeader }) => check(node, rpcHeader),
