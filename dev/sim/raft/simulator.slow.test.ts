@@ -4,6 +4,7 @@ import { RaftState } from '../../../raft/state.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { shrink } from '../shrink.ts';
+import { DISK_STALLS } from './scripts/targeted-profiles.ts';
 import { runSimulation } from './simulator.ts';
 
 /** Three nodes under a steady write load. */
@@ -64,12 +65,12 @@ describe('a disk that hangs', () => {
   it('stops its node after the timeout while the others continue', async () => {
     const result = await runSimulation({
       seed: 1,
-      durationMs: 13_000,
+      durationMs: 70_000,
       faults: [],
-      profile: { nodes: 3, memberChanges: false, workEveryMs: 60 },
+      profile: DISK_STALLS,
       traceLines: 100_000,
       script: (cluster, random) => {
-        cluster.world.scheduler.schedule(500, () => {
+        cluster.world.scheduler.schedule(8000, () => {
           const leader = cluster.someLeader(random);
           if (leader !== undefined) leader.disk.nextFault = 'hang';
         });
