@@ -105,7 +105,7 @@ const splitVote: Lesson = {
   id: 'split-vote',
   title: 'Split vote',
   question: 'What if two servers become candidates at the same time?',
-  seed: 51,
+  seed: 2,
   startMs: SETTLED_MS,
   scenes: [
     (now) => ({
