@@ -1,7 +1,7 @@
 import { copyFile, cp, mkdir, readdir, readFile, truncate, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { costOf } from '../bench/measure/process-cost.ts';
 import { isLong } from '../fixtures/tier.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
@@ -98,6 +98,9 @@ describe.each(BOTH_WAYS)('from %s to %s', (from, to) => {
 
   if (isLong) {
     it('installs a 1 GiB snapshot with less than 150 MB of memory growth on each side', async () => {
+      // V8 may double its young generation at any point, which adds 55 MB on Node.js 24.
+      vi.stubEnv('NODE_OPTIONS', '--max-semi-space-size=16');
+      onTestFinished(() => void vi.unstubAllEnvs());
       const cluster = await startWithLaggingFollower(from, to);
       await cluster.request('n1', 'apply', { cmd: { op: 'bulk', bytes: GIB } });
       await fill(cluster, 'n1', 20);
