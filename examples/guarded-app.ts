@@ -27,8 +27,9 @@ export function guardedApp(names: readonly string[] = []): FastifyInstance {
     newConnections += 1;
     setImmediate(() => setImmediate(() => newConnections--));
   });
-  app.addHook('onRequest', async ({ method, headers }, reply) => {
+  app.addHook('onRequest', async ({ method, headers, socket }, reply) => {
     for (let turns = 0; newConnections > 0 && turns < MAX_HELD_TURNS; turns += 1) await nextTurn();
+    if (socket.destroyed) return reply.hijack(); // The route would miss the "close" event.
     const error = validateRequest(method, headers, names);
     return error === null ? undefined : reply.code(403).send(`${error}\n`);
   });
