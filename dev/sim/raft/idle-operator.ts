@@ -1,6 +1,7 @@
 import { type ServerID, votersOf } from '../../../raft/configuration.ts';
 import type { Future } from '../../../raft/future.ts';
 import type { RaftNode } from '../../../raft/node.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../../raft/ports/messages.ts';
 import type { Exemption } from '../../../testing/sim/checker/exemptions.ts';
 import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import { isMember, isVoter } from '../../../testing/sim/checker/reference-rules.ts';
@@ -59,6 +60,7 @@ export class IdleOperator {
   readonly #cluster: SupervisedCluster;
   readonly #recoveries: Recoveries;
   readonly #timing: IdleTiming;
+  #backtrackedSteps = 0;
 
   constructor(cluster: SupervisedCluster, recoveries: Recoveries, timing: IdleTiming) {
     this.#cluster = cluster;
@@ -70,6 +72,7 @@ export class IdleOperator {
   async check(): Promise<void> {
     const random = this.#cluster.world.randomFor('idle operator');
     this.#cluster.expectsElections = true;
+    this.#watchBacktracking();
     for (const voter of await this.#voters()) await this.#transferTo(voter);
     for (const { id } of await this.#replacedMembers()) await this.#remove(id);
     const newcomer = oneOf(random, await this.#nonvoters());
@@ -78,6 +81,27 @@ export class IdleOperator {
     if (leaving === undefined) return;
     await this.#remove(leaving.id);
     if (newcomer === undefined) await this.#add(leaving);
+  }
+
+  /**
+   * As in Go, a leader backs up through a conflicting log one entry at a time, which takes a while
+   * if its store reads slowly. Only a new lowest index counts, so a leader that is stuck still fails.
+   */
+  #watchBacktracking(): void {
+    const lowestRejected = new Map<ServerID, number>();
+    this.#cluster.world.checker.watch({
+      replySent: ({ id }, request, reply) => {
+        if (!(request instanceof AppendEntriesRequest) || request.prevLogEntry === 0) return;
+        if (!(reply instanceof AppendEntriesResponse) || reply.success) return;
+        if (request.prevLogEntry >= (lowestRejected.get(id) ?? Number.POSITIVE_INFINITY)) return;
+        lowestRejected.set(id, request.prevLogEntry);
+        this.#backtrackedSteps += 1;
+      },
+    });
+  }
+
+  #progress(): number {
+    return this.#timing.progress() + this.#backtrackedSteps;
   }
 
   async #transferTo(target: SimNode): Promise<void> {
@@ -136,7 +160,7 @@ export class IdleOperator {
     const survivorsAtStart = this.#survivors().length;
     let error: Error | null = null;
     for (let calls = 0; calls < maxCalls && checker.violation === null; ) {
-      const before = this.#timing.progress();
+      const before = this.#progress();
       write?.('--', `the operator tries to ${kind} ${id}`);
       error = await this.#callLeader(call);
       // A transfer resolves before its target has won the election.
@@ -150,7 +174,7 @@ export class IdleOperator {
       }
       await this.#timing.sleep(retryMs);
       // A call may time out for as long as a slow follower is catching up.
-      if (this.#timing.progress() === before) calls += 1;
+      if (this.#progress() === before) calls += 1;
     }
     const reason = error?.message ?? 'another server was elected';
     checker.violated('liveness', `an idle cluster could not ${kind} ${id}: ${reason}`);
