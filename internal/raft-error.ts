@@ -128,6 +128,7 @@ export type RaftErrorCode =
   | 'ERR_PERMISSION_DENIED'
   | 'ERR_UNAUTHENTICATED'
   // Replicas
+  | 'ERR_EMPTY_VOTER'
   | 'ERR_ID_IN_USE'
   | 'ERR_MEMBERSHIP_MISMATCH'
   | 'ERR_LOCK_LOST'
