@@ -12,6 +12,7 @@ import { drawSwarm } from '../../../testing/sim/world/profile.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { removeLostVoter } from './operator-tasks.ts';
 import type { RunningReplica } from './running-replica.ts';
 
 /** Ordinary faults are shorter than the shortest lease; long ones last up to three leases. */
@@ -51,9 +52,10 @@ export function isServingRequests({ running }: SimNode<RunningReplica>): boolean
 /**
  * Restarts a replica on an empty disk, if that is safe: the other replicas with intact disks must
  * all be serving, form a majority, and have committed or superseded every entry it may have
- * acknowledged.
+ * acknowledged. The operator then removes the member, so that the replica can rejoin.
  */
-export function replaceDisk({ nodes, world }: Replicas, node: SimNode): boolean {
+export function replaceDisk(cluster: Replicas, node: SimNode): boolean {
+  const { nodes, world } = cluster;
   const { facts } = world.checker;
   const { issued } = node.disk;
   const others = nodes.filter((other) => other !== node && !other.isCorrupt);
@@ -63,6 +65,8 @@ export function replaceDisk({ nodes, world }: Replicas, node: SimNode): boolean 
   if (issued.lastIndex > facts.committedUpTo && !isSuperseded) return false;
   node.wipe('power-loss');
   node.start();
+  const host = nodes.find((one) => one === node);
+  if (host !== undefined) removeLostVoter(cluster, host);
   return true;
 }
 
