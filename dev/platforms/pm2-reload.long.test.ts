@@ -54,13 +54,17 @@ async function install(port: number) {
   );
   await sh(`npm install --no-audit --no-fund --ignore-scripts pm2@7.0.4 '${ROOT}'`);
   onTestFinished(async () => void (await sh('pm2 kill')));
-  return { sh, logOfPm2: () => readFile(join(env.PM2_HOME, 'pm2.log'), 'utf8') };
+  const createCluster = async () => {
+    await waitFor('a to ask for init', () => sh('pm2 logs a --nostream | grep "found no cluster"'));
+    await sh(findCodeBlock('docs/operations/deployment.md', 'sh', 'quorate init'));
+  };
+  return { sh, createCluster, logOfPm2: () => readFile(join(env.PM2_HOME, 'pm2.log'), 'utf8') };
 }
 
 it('keeps two of three voters writable during the pm2 reload in docs/operations/deployment.md', async (context) => {
   needs(context, 'sh');
   const port = await findPorts(FIRST_PORT);
-  const { sh, logOfPm2 } = await install(port);
+  const { sh, createCluster, logOfPm2 } = await install(port);
   const request = async (server: number, key: string, init: RequestInit = {}) => {
     const response = await fetch(`http://127.0.0.1:${port + HTTP_PORTS + server}/${key}`, init);
     const text = await response.text();
@@ -81,6 +85,7 @@ it('keeps two of three voters writable during the pm2 reload in docs/operations/
   };
 
   await sh(findCodeBlock('docs/operations/deployment.md', 'sh', 'pm2 start'));
+  await createCluster();
   await waitFor('three servers', async () => (await writeToAll()) === 3);
   let isOver = false;
   const reloaded = sh(findCodeBlock('docs/operations/deployment.md', 'sh', 'pm2 reload')).finally(
@@ -106,7 +111,7 @@ it('keeps two of three voters writable during the pm2 reload in docs/operations/
 
 it('starts and reloads four diskless workers under pm2 as in docs/guides/diskless-workers.md', async (context) => {
   needs(context, 'sh');
-  const { sh, logOfPm2 } = await install(await findPorts(FIRST_PORT));
+  const { sh, createCluster, logOfPm2 } = await install(await findPorts(FIRST_PORT));
   const [start = '', reload = ''] = findCodeBlock(
     'docs/guides/diskless-workers.md',
     'sh',
@@ -118,6 +123,7 @@ it('starts and reloads four diskless workers under pm2 as in docs/guides/diskles
       return stdout.includes('workers: 4\n');
     });
   await sh('for id in a b c; do pm2 start replica.mjs --name $id -- $id; done');
+  await createCluster();
   await sh(start);
   await fourWorkers();
   await sh(reload);
