@@ -69,6 +69,7 @@ function startMap(machine) {
 
 async function runDurableMap() {
   const replica = await startMap(durableMap(path));
+  await replica.init();
   const count = await writeUntilFull((key, data) => replica.apply({ set: [key, data] }));
   const error = await replica.stopped;
   await replica.close();

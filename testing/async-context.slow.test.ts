@@ -78,6 +78,7 @@ describe('AsyncLocalStorage', () => {
         config: { heartbeatTimeout: 50, electionTimeout: 50, leaderLeaseTimeout: 50 },
       }),
     );
+    await storage.run('init', () => replica.init());
     replica.on('apply', () => record('listener'));
     const request = async (name: string) => {
       await replica.apply(name);

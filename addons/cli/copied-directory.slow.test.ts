@@ -22,8 +22,9 @@ async function newSite() {
     onTestFinished(() => replica.close());
     return { replica, map };
   };
-  const startAll = async () => {
+  const startAll = async ({ isNew = false } = {}) => {
     const [a, b] = await Promise.all([start('a'), start('b')]);
+    if (isNew) await a.replica.init(GENEROUS_MS);
     await expect
       .poll(() => a.replica.ready && b.replica.ready, { timeout: GENEROUS_MS })
       .toBe(true);
@@ -34,7 +35,7 @@ async function newSite() {
 
 it('recovers and restores copies without contacting the original addresses', async () => {
   const [original, recovered, restored] = [await newSite(), await newSite(), await newSite()];
-  const { a, b } = await original.startAll();
+  const { a, b } = await original.startAll({ isNew: true });
   await a.replica.apply({ set: ['saved', 1] }, GENEROUS_MS);
   await a.replica.raft?.snapshot().error();
   const oldID = a.replica.raft?.clusterID() ?? '';

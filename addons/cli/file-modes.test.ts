@@ -42,6 +42,7 @@ it('keeps the files of a replica and of a restored backup private', async () => 
   });
   const backup = join(root, 'backup');
   try {
+    await replica.init(GENEROUS_MS);
     await replica.apply({ set: ['password', 'correct-horse'] }, GENEROUS_MS);
     await writeFile(backup, await replica.backup(GENEROUS_MS), { mode: 0o600 });
   } finally {

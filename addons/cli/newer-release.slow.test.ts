@@ -49,6 +49,7 @@ function start(isDurable: boolean) {
 /** Leaves two snapshots and the whole log, so a start could fall back to the older snapshot. */
 async function fill(isDurable = false): Promise<void> {
   const replica = await start(isDurable);
+  await replica.init(GENEROUS_MS);
   for (const value of [1, 2]) {
     await replica.apply({ set: ['key', value] }, GENEROUS_MS);
     await replica.raft?.snapshot();

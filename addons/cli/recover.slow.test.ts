@@ -126,10 +126,10 @@ describe('quorate recover', () => {
         config: FAST,
       });
       onTestFinished(() => replica.close());
-      await expect.poll(() => replica.ready, SOON).toBe(true);
       return { replica, machine };
     };
     const { replica } = await start();
+    await replica.init(GENEROUS_MS);
     for (const key of ['kept', 'lost']) {
       await replica.apply({ set: [key, 1] }, GENEROUS_MS);
       await replica.raft?.snapshot();
@@ -157,6 +157,7 @@ describe('quorate recover', () => {
     expect(await dryRun('a', '--accept-data-loss', oldID)).toMatchObject({ otherMembers: [] });
     expect(await run('a', ['--accept-data-loss', oldID])).toMatch(/^0: .*gives up entries/s);
     const recovered = await start();
+    await expect.poll(() => recovered.replica.ready, SOON).toBe(true);
     expect([recovered.machine.get('kept'), recovered.machine.get('lost')]).toEqual([1, undefined]);
     await recovered.replica.apply({ set: ['new', 1] }, GENEROUS_MS);
     expect(recovered.replica.raft?.clusterID().slice(8)).not.toBe(oldID.slice(8));
@@ -272,9 +273,10 @@ describe('quorate recover', () => {
       flags.push(`--tls-${name}`, join(directory, name));
     }
     const before = await Promise.all([startOne('a', tls), startOne('b', tls), startOne('c', tls)]);
+    const [{ replica: first }] = before;
+    await first.init(GENEROUS_MS);
     // A promotion that commits during the snapshot would fail it with ERR_SNAPSHOT_TOO_EARLY.
     await expect.poll(() => before.every(({ replica }) => replica.ready), SOON).toBe(true);
-    const [{ replica: first }] = before;
     for (let key = 0; key < 30; key += 1) {
       await first.apply({ set: [key, key] }, GENEROUS_MS);
       if (key === 9) await first.raft?.snapshot();
@@ -292,9 +294,7 @@ describe('quorate recover', () => {
     );
     const output = await run('a', flags, 'c');
     expect(output).not.toContain('new address');
-    expect(output).toMatch(
-      /^0: .*b at \S+ running without data.*bootstrap: false.*second cluster.*#recovering-from-quorum-loss/s,
-    );
+    expect(output).toMatch(/^0: .*b at \S+ running without data.*#recovering-from-quorum-loss/s);
     const a = await startOne('a', tls);
     await b.replica.sync(GENEROUS_MS);
     const c = await startOne('c', tls);

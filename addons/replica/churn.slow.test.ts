@@ -16,6 +16,7 @@ async function startLeader(meter: Meter) {
   const place = { id: 'a', peers: { a: address }, data, config: { meter } };
   const machine = replicatedMap();
   const leader = await startReplica({ ...COMMON, ...place, machine });
+  await leader.init(GENEROUS_MS);
   await leader.sync(GENEROUS_MS);
   return { leader, machine, address };
 }

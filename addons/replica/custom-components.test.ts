@@ -32,6 +32,7 @@ async function startServer() {
   const peers = { server: stream.addr() };
   const options = { cluster: 'test', id: 'server', machine: map, logger: silentLogger };
   const replica = await node.startReplica({ ...options, peers, stream, store });
+  await replica.init();
   return { replica, map, closed, address: stream.addr() };
 }
 

@@ -56,6 +56,7 @@ it('suggests the tls option when a diskless worker without it joins a TLS cluste
     machine: replicatedMap(),
   });
   onTestFinished(() => replica.close());
+  await replica.init(GENEROUS_MS);
   const worker = await startReplica({
     ...common,
     join: [address],

@@ -39,6 +39,7 @@ it('survives 300 concurrent pbkdf2 calls and warns about the saturated thread po
     await replica.close();
     rmSync(data, { recursive: true });
   });
+  await replica.init();
   await replica.apply({ set: ['before', 1] });
   const count = iterations();
   const hash = () => promisify(pbkdf2)('password', 'salt', count, 32, 'sha256');

@@ -22,6 +22,7 @@ async function setUp(logLevel: LogLevel) {
 it.each(['OFF', 'INFO'] as const)('applies logLevel %s to the replica', async (level) => {
   const { options, log } = await setUp(level);
   const replica = await startReplica({ ...options, peers: { a: await freeAddress() } });
+  await replica.init();
   await expect.poll(() => replica.ready).toBe(true);
   await replica.close();
   expect(log()).toMatch(level === 'OFF' ? /^$/ : /\[INFO\] {2}replica: /);
@@ -45,6 +46,7 @@ it('applies logLevel to the snapshot store during startup', async () => {
   // The snapshot store warns about this directory before the Raft node starts.
   await mkdir(join(options.data, 'snapshots', '1-2-3'), { recursive: true });
   const replica = await startReplica({ ...options, peers: { a: await freeAddress() } });
+  await replica.init();
   await replica.close();
   expect(log()).toBe('');
 });

@@ -7,10 +7,11 @@ import { killChildren, Program } from '../../dev/processes/cluster/program.ts';
 
 const program = await bundleProgram(`
   import { durableMap, startReplica } from './addons/replica/index.ts';
-  const [data, a] = process.argv.slice(2);
+  const [data, a, command] = process.argv.slice(2);
   const machine = durableMap(data + '/map');
   const config = { heartbeatTimeout: 100, electionTimeout: 100, leaderLeaseTimeout: 100 };
   const replica = await startReplica({ cluster: 'c', id: 'a', peers: { a }, data, machine, config });
+  if (command === 'init') await replica.init(60_000);
   await replica.sync(60_000);
   const write = () => replica.apply({ set: ['n', (machine.get('n') ?? 0) + 1] }, 60_000);
   process.stdin.once('data', async () => {
@@ -27,8 +28,9 @@ it.each([
   ['without flock, as on macOS and Windows', { ...process.env, PATH: '' }],
 ])('waits for the previous process to exit without disrupting it: %s', async (_how, env) => {
   const args = [await temporaryDirectory(onTestFinished), await freeAddress()];
-  const start = () => new Program([process.execPath, program, ...args], env);
-  const old = start();
+  const start = (...more: string[]) =>
+    new Program([process.execPath, program, ...args, ...more], env);
+  const old = start('init');
   await old.waitForOutput('found undefined');
   const next = start();
   await next.waitForOutput('for a directory in use');

@@ -40,6 +40,7 @@ describe('a three-replica cluster on real disks and sockets', () => {
     const open = () =>
       Promise.all(ids.map((id, i) => start(id, peers, maps[i] ?? replicatedMap<string, number>())));
     let replicas = await open();
+    await replicas[0]?.init(GENEROUS_MS);
     for (const [i, replica] of replicas.entries()) {
       expect(await replica.apply({ set: ['visits', i] }, GENEROUS_MS)).toBe(
         i === 0 ? undefined : i - 1,
@@ -79,6 +80,7 @@ describe('startReplica', () => {
         }),
       ),
     );
+    await replicas[0]?.init(GENEROUS_MS);
     for (const replica of replicas) await replica.apply({ set: ['secret', 1] }, GENEROUS_MS);
 
     const other = await TestCA.create('untrusted');
@@ -156,6 +158,7 @@ describe('startReplica', () => {
       machine,
       logger,
     });
+    await replica.init(GENEROUS_MS);
     const callerOfApply = async () => await replica.apply('x');
     const failed = callerOfApply();
     await expect(failed).rejects.toThrow('a bug in x');
@@ -182,6 +185,7 @@ describe('startReplica', () => {
       logger: silentLogger,
       machines: { map },
     });
+    await replica.init(GENEROUS_MS);
     expect((await replica.apply('free')).toFixed()).toBe('4');
     await expect(replica.apply('taken')).rejects.toThrow(/^choose another name$/);
     expect(await replica.machines.map.apply({ set: ['x', 1] })).toBeUndefined();

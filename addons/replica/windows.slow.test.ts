@@ -27,7 +27,7 @@ function optionsOf(id: string, data: string) {
 }
 
 /** Starts a replica and waits until it has caught up. */
-async function start(id: string, data: string, leader: string) {
+async function start(id: string, data: string, leader: string, { isNew = false } = {}) {
   const options = optionsOf(id, data);
   const membership =
     id === 'a'
@@ -35,6 +35,7 @@ async function start(id: string, data: string, leader: string) {
       : { address: await freeAddress(), join: [leader], voter: false };
   const replica = await startReplica({ ...options, ...membership });
   onTestFinished(() => replica.close());
+  if (isNew) await replica.init(GENEROUS_MS);
   await replica.sync(GENEROUS_MS);
   return { replica, map: options.machine };
 }
@@ -46,7 +47,7 @@ async function runLifecycle(directory: string): Promise<void> {
   const restored = join(directory, 'new');
   const address = await freeAddress();
   const backup = join(directory, 'backup.tar.gz');
-  await (await start('a', a, address)).replica.close();
+  await (await start('a', a, address, { isNew: true })).replica.close();
   const { replica } = await start('a', a, address);
   for (const count of [1, 2, 3]) {
     await replica.apply({ set: ['count', count] }, GENEROUS_MS);

@@ -35,6 +35,7 @@ const PROGRAM = `
     const options = { machine: map, machines: { other }, config, logger: silentLogger };
     const replica = await startReplica({ cluster: 'c', id: 'a', peers, data, ...options });
     try {
+      await replica.init();
       const value = structuredClone({ at: new Date(5), bytes: Uint8Array.of(1), list: [{}] });
       await replica.apply({ set: ['x', value] });
       const copy = await replica.machines.other.apply('map');

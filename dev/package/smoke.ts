@@ -101,6 +101,7 @@ async function checkReplica(data: string): Promise<void> {
   const peers = { a: '127.0.0.1:1' };
   const bootstrapping = { peers, listen: '127.0.0.1:0', data: join(data, 'bootstrapping') };
   const replica = await startReplica({ ...options, ...bootstrapping, machine: replicatedMap() });
+  await replica.init();
   await replica.apply({ set: ['key', 1] });
   const { raft } = replica;
   await replica.close();

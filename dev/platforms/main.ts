@@ -61,14 +61,15 @@ async function prepare(project: string, command: string | undefined): Promise<vo
   throw new Error(`setup failed: ${command}`);
 }
 
-/** Runs the service on the existing data and returns its result line. */
-async function start(project: string, launch: Launch): Promise<string> {
+/** Runs the service and returns its result line. With `isNew`, it creates its cluster. */
+async function start(project: string, launch: Launch, isNew: boolean): Promise<string> {
   const file = join(project, '../data/result');
   fs.mkdirSync(dirname(file), { recursive: true });
   fs.writeFileSync(file, '');
   const result = () => fs.readFileSync(file, 'utf8');
   const isDone = () => launch.keepsRunning === true && result().endsWith('\n');
-  const isClean = (await run(project, launch.start, isDone)) || isDone();
+  const command = `export NEW_CLUSTER=${isNew}; ${launch.start}`;
+  const isClean = (await run(project, command, isDone)) || isDone();
   return result().trim() + (isClean ? '' : ' and a failed exit');
 }
 
@@ -81,12 +82,13 @@ async function check(project: string, row: Platform): Promise<void> {
   await prepare(project, row.install);
   for (const { advice, ...launch } of row.without ?? []) {
     await prepare(project, launch.build);
-    const got = await start(project, launch);
+    const got = await start(project, launch, true);
     if (!got.includes(advice)) throw new Error(`expected an error with ${advice}, got "${got}"`);
   }
   await prepare(project, row.build);
-  for (const expected of ['map 1, snapshot 1', 'map 2, snapshot 2']) {
-    const got = await start(project, row);
+  for (const count of [1, 2]) {
+    const expected = `map ${count}, snapshot ${count}`;
+    const got = await start(project, row, count === 1);
     if (got !== expected) throw new Error(`expected "${expected}", got "${got}"`);
   }
 }

@@ -28,6 +28,8 @@ async function countInMap(data: string): Promise<number | undefined> {
   const machine = durableMap<string, { count: number }>(`${data}/map`);
   const place = { cluster: 'platforms', id: 'a', peers: { a: '127.0.0.1:1' } };
   const replica = await startReplica({ ...place, listen: '127.0.0.1:0', data, machine });
+  // The harness sets this for the first run only.
+  if (env['NEW_CLUSTER'] === 'true') await replica.init(TIMEOUT_MS);
   await replica.locks.request('starts', async (lock) => {
     const count = (machine.get('starts')?.count ?? 0) + 1;
     await replica.apply({ set: ['starts', { count }] }, { lock, timeout: TIMEOUT_MS });

@@ -38,6 +38,7 @@ async function run(...args: string[]): Promise<string> {
 
 async function restored(): Promise<void> {
   const { replica } = await start(join(directory, 'old'));
+  await replica.init(GENEROUS_MS);
   await replica.apply({ set: ['limit', 10] }, GENEROUS_MS);
   await writeFile(file, await replica.backup(GENEROUS_MS));
   await replica.close();

@@ -34,6 +34,7 @@ it('reports a database whose data directory was deleted', async () => {
   const { root, data, options } = await replicaFixture();
   const start = () => startReplica({ ...options, machine: durableMap(join(root, 'map')) });
   const replica = await start();
+  await replica.init(GENEROUS_MS);
   await replica.apply({ set: ['limit', 10] }, GENEROUS_MS);
   await replica.close();
   await rm(data, { recursive: true });
@@ -48,8 +49,8 @@ it('reports a port in use or invalid options until a start succeeds', async () =
   await expectStatus(data, 1, 'address already in use');
   await expect(start({ id: 'x' })).rejects.toThrow();
   await expectStatus(data, 1, 'id must be one of the peers');
-  // The replica is waiting for b, so it has no Raft node yet.
-  const replica = await start({ peers: { a: address, b: await freeAddress() } });
+  // The replica has no cluster, so it has no Raft node yet.
+  const replica = await start();
   await replica.close();
   await expectStatus(data, 0, 'No failure is recorded');
 });
@@ -59,6 +60,7 @@ it('reports a pending restore alongside a startup failure', async () => {
   const file = join(root, 'backup');
   const data = join(root, 'restored');
   const replica = await start();
+  await replica.init(GENEROUS_MS);
   await replica.apply({ set: ['limit', 10] }, GENEROUS_MS);
   await quorate('backup', address, file).finally(() => replica.close());
   expect(await quorate('restore', file, data)).toMatchObject({ code: 0 });
@@ -75,6 +77,7 @@ it('does not record a rejected start in an empty directory or that of a running 
   expect(await readdir(join(data, 'raft'))).toEqual([]);
   const replica = await start();
   onTestFinished(() => replica.close());
+  await replica.init(GENEROUS_MS);
   await replica.apply({ set: ['limit', 10] }, GENEROUS_MS);
   await expect(start()).rejects.toMatchObject({ code: 'ERR_STORE_LOCKED' });
   await expect(start({ id: 'x' })).rejects.toThrow();
@@ -111,6 +114,7 @@ it.each([
     await writeFile(join(data, 'raft', 'failure'), JSON.stringify(runs));
     const replica = await start();
     onTestFinished(() => replica.close());
+    await replica.init(GENEROUS_MS);
     await replica.apply({ set: ['limit', 10] }, GENEROUS_MS);
     await expectStatus(address, code, text);
     expect((await quorate('status', data)).code).toBe(code);

@@ -75,6 +75,7 @@ it("diagnoses the queried cluster even if another cluster has taken a member's a
     machine: replicatedMap(),
     logger: silentLogger,
   });
+  await foreignReplica.init(GENEROUS_MS);
   await foreignReplica.sync(GENEROUS_MS);
   const first = await waitForOutput(cluster.addresses[follower], /^AT RISK[\s\S]*cluster\s+search/);
   expect(first.out).not.toContain('reset');

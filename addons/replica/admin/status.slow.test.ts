@@ -40,6 +40,7 @@ it('reports certificate expiry and updates it after setTLS()', async () => {
   const ca = await TestCA.create('ca');
   const tls = await ca.member({ validDays: 30 });
   await using replica = await startReplica({ ...(await options()), tls, machine: replicatedMap() });
+  await replica.init();
   const raft = await waitFor('a node', async () => replica.raft ?? false);
   const daysLeft = () =>
     Math.round(((raft.status().certificateExpiryMs ?? 0) - Date.now()) / DAY_MS);
@@ -51,13 +52,9 @@ it('reports certificate expiry and updates it after setTLS()', async () => {
 it.each(['waiting', 'running'])('sends the warning time of a %s replica', async (state) => {
   const tls = await (await TestCA.create('ca')).member({ validDays: 1, ageDays: 0 });
   const own = await options();
-  const peers =
-    state === 'waiting'
-      ? { ...own.peers, b: await freeAddress(), c: await freeAddress() }
-      : own.peers;
-  await using replica = await startReplica({ ...own, peers, tls, machine: replicatedMap() });
-  if (state === 'running') await waitFor('a node', async () => replica.raft ?? false);
-  const to = { id: replica.id, address: peers.a };
+  await using replica = await startReplica({ ...own, tls, machine: replicatedMap() });
+  if (state === 'running') await replica.init();
+  const to = { id: replica.id, address: own.peers.a };
   const folder = await temporaryDirectory(onTestFinished);
   for (const [part, pem] of Object.entries(tls)) await writeFile(join(folder, part), String(pem));
   const flags = {
@@ -73,6 +70,7 @@ it('advances fsmIndex only after the state machine finishes applying the entry',
   const gate = new Gate();
   const machine = { apply: (_: number) => gate.pass(), snapshot: () => [], restore: () => {} };
   await using replica = await startReplica({ ...(await options()), machine });
+  await replica.init();
   const applying = replica.apply(1);
   await waitFor('the command', async () => gate.waiting === 1);
   const { commitIndex, fsmIndex } = replica.status();

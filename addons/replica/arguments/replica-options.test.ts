@@ -53,10 +53,12 @@ async function start(more: object = {}, starter = startReplica): Promise<Replica
   return replica;
 }
 
-/** Like `start`, but listens on a free port. */
+/** Like `start`, but listens on a free port and creates the cluster. */
 async function startOnPort(more: object = {}): Promise<Replica> {
   const stream = await newTCPStreamLayer('127.0.0.1:0', null);
-  return start({ peers: { a: stream.addr() }, stream, ...more });
+  const replica = await start({ peers: { a: stream.addr() }, stream, ...more });
+  await replica.init();
+  return replica;
 }
 
 function errorMatching(code: string, text: string): object {

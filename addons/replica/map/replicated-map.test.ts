@@ -17,6 +17,7 @@ async function start<M extends Machine, Others extends Record<string, Machine>>(
   const parts = { peers: { a: stream.addr() }, stream, store, config, logger: silentLogger };
   const replica = await startReplica({ cluster: 'test', id: 'a', machine, machines, ...parts });
   onTestFinished(() => replica.close());
+  await replica.init(GENEROUS_MS);
   await replica.sync(GENEROUS_MS);
   return replica;
 }

@@ -81,6 +81,7 @@ async function startReplicas(directory: string): Promise<Write> {
     return startReplica({ ...options, id, data: join(directory, id), machine });
   };
   const replicas = await Promise.all(NAMES.map(start));
+  await replicas[0]?.init(0);
   await Promise.all(replicas.map((replica) => replica.apply({ set: [replica.id, VALUE] }, 0)));
   const leader = await stopTimeAtLeader(replicas, (one) => one.status().leader === one.id);
   return (count) => leader.apply({ set: [`key/${count % KEYS}`, VALUE] });

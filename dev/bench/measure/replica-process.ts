@@ -23,7 +23,7 @@ export type BenchRequest =
   | ({ readonly kind: 'load'; readonly seconds: number } & Clients)
   /** Sets every `step`th of `keys` keys. */
   | { readonly kind: 'fill'; readonly keys: number; readonly step: number; readonly bytes: number }
-  | { readonly kind: 'snapshot' | 'heap' | 'status' };
+  | { readonly kind: 'init' | 'snapshot' | 'heap' | 'status' };
 
 const FILLERS = 1000;
 
@@ -93,6 +93,9 @@ async function fill(keys: number, step: number, value: Uint8Array): Promise<void
 
 async function handleRequest(order: BenchRequest): Promise<object> {
   switch (order.kind) {
+    case 'init':
+      await replica.init(0);
+      return {};
     case 'load':
       return measureLoad({ ...order, warmUpSeconds: 0 }, await createOperation(order));
     case 'fill':
@@ -119,7 +122,6 @@ async function handleRequest(order: BenchRequest): Promise<object> {
   }
 }
 
-await replica.sync(0);
 print({ event: 'ready', startMs });
 await serveLines(handleRequest);
 process.exit();

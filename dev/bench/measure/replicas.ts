@@ -16,7 +16,7 @@ const CHANGED_KEYS = 3000;
 const ask = (replica: PeerProcess, order: BenchRequest) =>
   replica.request(order.kind, order, RESPONSE_TIMEOUT_MS);
 
-/** Starts empty replicas, stopping them if `prepare` fails. */
+/** Creates a cluster, stopping it if `prepare` fails. */
 async function runnerOn(
   ids: readonly string[],
   { machine }: ReplicaContender,
@@ -30,6 +30,8 @@ async function runnerOn(
   }
   try {
     await Promise.all(ids.map(async (id) => (await cluster.start(id)).ready()));
+    await ask(cluster.peer('a'), { kind: 'init' });
+    await Promise.all(cluster.processes.map((replica) => ask(replica, { kind: 'status' })));
     return { round: await prepare(cluster), ...clusterHooks(cluster) };
   } catch (error) {
     await cluster.close();
@@ -75,6 +77,8 @@ export function largeStateRunner(
       await replica.kill();
       replica = await cluster.start('a', [String(keys)]);
       const value = numberField(await replica.ready(), 'startMs');
+      // `status` waits for the replica to catch up.
+      await ask(replica, { kind: 'status' });
       const heapMB = numberField(await ask(replica, { kind: 'heap' }), 'heapBytes') / 1e6;
       return { value, snapshotMs, heapMB };
     };

@@ -147,11 +147,12 @@ export class ProcessCluster implements AsyncDisposable {
     return peer;
   }
 
-  /** Starts all but the spares, and bootstraps them unless they are replicas. */
+  /** Starts all but the spares, and creates a cluster from them. */
   async startAll(): Promise<void> {
     const members = [...this.nodes.values()].filter(({ spec }) => spec.isSpare !== true);
     await Promise.all(members.map(({ spec }) => this.start(spec.id)));
     if (members.every(({ spec }) => spec.replica === undefined)) await this.bootstrap();
+    else await this.request(members[0]?.spec.id ?? '', 'init');
   }
 
   /** Bootstraps the first node with the initial configuration. */

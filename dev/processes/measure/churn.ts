@@ -38,6 +38,7 @@ export async function startChurn() {
   const address = parts.stream.addr();
   const config = { meter, trailingLogs: 0 };
   const leader = await startReplica({ ...parts, id: 'a', peers: { a: address }, config });
+  await leader.init(TIMEOUT_MS);
   await leader.sync(TIMEOUT_MS);
   const place = { join: [address], voter: false } as const;
   let count = 0;

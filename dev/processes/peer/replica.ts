@@ -59,6 +59,11 @@ export async function serveReplica(options: PeerOptions, settings: string): Prom
     process.exit(failure === null ? 0 : 1);
   });
   const ops = {
+    async init() {
+      // The harness times out its own requests.
+      await replica.init(0);
+      return {};
+    },
     async write(request: Request) {
       try {
         await replica.apply(`${request.text('key')}\n${'x'.repeat(request.number('padding'))}`);

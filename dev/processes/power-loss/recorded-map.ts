@@ -48,7 +48,9 @@ async function startLeader() {
     logger: silentLogger,
     config: CONFIG,
   };
-  return { replica: await startReplica(options), address: peers.peer, store };
+  const replica = await startReplica(options);
+  await replica.init(NO_LIMIT_MS);
+  return { replica, address: peers.peer, store };
 }
 
 /** Loops because the leader retains entries for a follower that it heard from recently. */
@@ -67,6 +69,7 @@ const address = await freeAddress();
 for (let start = 1; start <= STARTS; start += 1) {
   if (leader !== null) await compactPastFollower(leader);
   const { replica, logged } = await startMap(directory, address, leader?.address);
+  if (leader === null && start === 1) await replica.init(NO_LIMIT_MS);
   await replica.sync(NO_LIMIT_MS);
   if (leader !== null && !logged.includes('Installed remote snapshot')) {
     throw new Error(`expected a snapshot after start ${start}, got none`);

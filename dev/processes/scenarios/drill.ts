@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { quorate } from '../../fixtures/admin/admin-cluster.ts';
 import { ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
@@ -24,6 +24,7 @@ export class Drill {
     const drill = new Drill(await ProcessCluster.make(NAMES.map((id) => ({ id, kind: 'ts' }))));
     onTestFinished(() => drill.cluster.close());
     await Promise.all(NAMES.map((name) => drill.restart(name, settings[name])));
+    await drill.cluster.request('a', 'init');
     await drill.write(3);
     return drill;
   }
@@ -48,6 +49,13 @@ export class Drill {
   async loseDisk(name: string): Promise<void> {
     await this.cluster.stop(name);
     await rm(this.data(name), { recursive: true });
+  }
+
+  /** Waits until the leader refuses a server that has lost its data, then removes the member. */
+  async removeEmptyVoter(name: string): Promise<void> {
+    await this.waitForStatus(/is a voter, but has no data/);
+    const outcome = await this.quorate('members', 'remove', this.address('a'), name, '--yes');
+    expect(outcome.code, outcome.text).toBe(0);
   }
 
   /** Writes one key through server a, retrying until it is acknowledged. */

@@ -62,6 +62,7 @@ it('diagnoses and recovers from a non-deterministic state machine', async () => 
   await drill.cluster.stop('c', 'SIGTERM');
   await rename(drill.data('c'), `${drill.data('c')}.old`);
   await drill.restart('c');
+  await drill.removeEmptyVoter('c');
   expect(await drill.lostKeys()).toEqual([]);
   expect(await drill.quorate('compare', drill.address('a'))).toMatchObject({ code: 0 });
 });
@@ -86,6 +87,7 @@ it('diagnoses and recovers from a full disk', async ({ skip }) => {
   if (disk === null) return skip('no permission to mount a tmpfs');
   try {
     await drill.cluster.start('c');
+    await drill.removeEmptyVoter('c');
     await drill.waitForStatus(/^HEALTHY/);
     await disk.fill();
     await waitFor('c to stop', async () => {

@@ -37,6 +37,7 @@ describe('a replica with a durableMap', () => {
   it('keeps entries across a restart, and still expires them', async () => {
     const { start } = await cluster('a');
     const { replica, map } = await start('a');
+    await replica.init(GENEROUS_MS);
     await replica.apply({ set: ['stays', 'x'] }, GENEROUS_MS);
     await replica.raft?.snapshot();
     await replica.apply({ set: ['ends', 'x'], ttl: 300 }, GENEROUS_MS);
@@ -53,6 +54,7 @@ describe('a replica with a durableMap', () => {
     const { start, dataOf } = await cluster('a');
     const other = await cluster('b');
     const first = await start('a');
+    await first.replica.init(GENEROUS_MS);
     const second = other.start('b', durableMap(join(dataOf('a'), 'map')));
     await expect(second).rejects.toMatchObject({ code: 'ERR_STORE_LOCKED' });
     await first.replica.apply({ set: ['key', 'the value'] }, GENEROUS_MS);
@@ -66,6 +68,7 @@ describe('a replica with a durableMap', () => {
 
   it('reports the correct snapshot size without an extra pass over the entries', async () => {
     const { replica } = await (await cluster('a')).start('a');
+    await replica.init(GENEROUS_MS);
     await replica.apply({ set: ['key', 'the value'] }, GENEROUS_MS);
     const snapshots = vi.spyOn(DurableMapMachine.prototype, 'snapshot');
     onTestFinished(() => snapshots.mockRestore());
@@ -78,6 +81,7 @@ describe('a replica with a durableMap', () => {
   it('recovers after a reset from peers with in-memory and durable maps', async () => {
     const { start, dataOf, peers } = await cluster('a', 'b', 'c');
     const [a, b, c] = await Promise.all([start('a'), start('b', replicatedMap()), start('c')]);
+    await a.replica.init(GENEROUS_MS);
     await until(() => [a, b, c].every(({ replica }) => replica.ready));
     for (const key of ['first', 'second']) await c.replica.apply({ set: [key, 'x'] }, GENEROUS_MS);
     await c.replica.close();
