@@ -13,9 +13,6 @@ export interface Description {
 function describeReplicaEntry(data: Uint8Array, maxLength: number): Description {
   const entry = decodeEntry(data);
   if (entry.kind === 'opened') return { kind: 'cluster', content: 'bootstrap complete' };
-  if (entry.kind === 'replacing') {
-    return { kind: 'cluster', content: `${entry.server} is replacing its disk` };
-  }
   if (entry.kind === 'tick') return { kind: 'tick', content: `${Math.round(entry.elapsedMs)} ms` };
   const from = `from ${entry.server}`;
   if (entry.kind === 'open') return { kind: 'session', content: `${from}: session opened` };

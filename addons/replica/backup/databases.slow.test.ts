@@ -38,6 +38,7 @@ async function start<M extends Machine>(name: string, machine: M, more: object =
 async function populatedDatabase(name: string, commands: readonly string[]) {
   const database = new SimulatedDatabase();
   const replica = await start(name, database.machine());
+  await replica.init(GENEROUS_MS);
   for (const command of commands) await replica.apply(command, GENEROUS_MS);
   await replica.close();
   return database;
@@ -52,6 +53,7 @@ async function restore(commands: readonly string[]): Promise<void> {
     restore() {},
   };
   const replica = await start('saved', machine);
+  await replica.init(GENEROUS_MS);
   for (const command of commands) await replica.apply(command, GENEROUS_MS);
   const path = join(directory, 'backup.tar.gz');
   await writeFile(path, await replica.backup(GENEROUS_MS));
@@ -86,6 +88,7 @@ it('fails to start if the databases of two state machines are swapped', async ()
     return startReplica({ cluster: 'test', id: 'a', peers, data, logger, config, ...given });
   };
   const replica = await startWith(main, other);
+  await replica.init(GENEROUS_MS);
   await replica.apply('for the main one', GENEROUS_MS);
   await replica.machines.other.apply('for the other', GENEROUS_MS);
   await replica.close();

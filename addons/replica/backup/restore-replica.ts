@@ -39,7 +39,7 @@ const readRestoreOptions = fieldsOf<RestoreOptions>(
 /**
  * Writes a backup to one replica's empty directory or store, like `quorate restore`. On its next
  * start, that replica bootstraps a new cluster from the backup. Start the other replicas with empty
- * directories so that they join it.
+ * directories so that they join it. Do not call `init()`.
  *
  * @returns resolves when the backup is on disk. Rejects without changing anything with
  *   `ERR_INVALID_BACKUP` for a corrupt file, `ERR_MALFORMED_SNAPSHOT` for a backup of Raft nodes

@@ -47,6 +47,7 @@ async function startRestored<M extends Machine>(machine: M) {
 
 async function backUp(): Promise<void> {
   const old = await start('old', replicatedMap());
+  await old.init(GENEROUS_MS);
   await old.apply({ set: ['saved', 1] }, GENEROUS_MS);
   await writeFile(backup, await old.backup(GENEROUS_MS));
   await old.close();
@@ -55,6 +56,7 @@ async function backUp(): Promise<void> {
 it('restores values, TTLs and finished jobs, drops locks, and issues higher tokens and revisions', async () => {
   const before = replicatedMap<string, number>();
   const old = await start('old', before);
+  await old.init(GENEROUS_MS);
   await old.apply({ set: ['kept', 1] }, GENEROUS_MS);
   await old.once('done', () => 1);
   await old.lock('held', { ttl: 600_000 });
@@ -84,6 +86,7 @@ it('keeps tokens and revisions increasing and TTLs intact if the old clock was a
   const ahead = vi.spyOn(systemClock, 'wallTime').mockImplementation(wallTime);
   onTestFinished(() => ahead.mockRestore());
   const old = await start('old', replicatedMap());
+  await old.init(GENEROUS_MS);
   await old.apply({ set: ['ends', 1], ttl: 1000 }, GENEROUS_MS);
   const last = await old.apply({ changes: [{ set: ['kept', 1] }] });
   const lock = await old.lock('any');
@@ -161,6 +164,7 @@ it('backs up and restores 24 MiB using less than 12 MiB of memory', async () => 
     },
   });
   const old = await start('old', large());
+  await old.init(GENEROUS_MS);
   await old.apply('used', GENEROUS_MS);
   const baseBytes = usedBytes();
   async function* sampled(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

@@ -23,7 +23,7 @@ const FIRST_TERM = 1;
 /**
  * Writes a backup to an empty store, with a recovery request for the next start. The request is
  * written first, and startup fails until the snapshot is complete, so a crash cannot leave a store
- * that would bootstrap a cluster without the backup.
+ * that looks empty.
  *
  * @param tokensAbove the new cluster issues only fencing tokens above this value
  */
@@ -75,8 +75,8 @@ export class UnfinishedRestoreError extends RaftError {
 
 /**
  * Rejects if a pending restore or recovery is unsafe to complete: the restore is unfinished, or
- * this replica is not an initial voter. The other replicas start empty, so if they included all the
- * initial voters, they would bootstrap without waiting for this one.
+ * this replica is not an initial voter. Only an initial voter knows how many voters the new
+ * cluster must wait for.
  */
 export async function checkRecovery(store: ReplicaStore, isInitialVoter: boolean): Promise<void> {
   const request = await readRecord(store, RECOVERY);
@@ -85,9 +85,8 @@ export async function checkRecovery(store: ReplicaStore, isInitialVoter: boolean
   }
   if (request === null || isInitialVoter) return;
   throw invalidConfig(
-    'a restored or recovered replica must be an initial voter, or the empty replicas would ' +
-      'bootstrap without its data: give all replicas the same peers, or move discover.expect ' +
-      'from another replica to this one',
+    'a restored or recovered replica must be an initial voter: give all replicas the same peers ' +
+      'or the same discover.expect',
   );
 }
 

@@ -42,6 +42,7 @@ async function start(name: string, database: SimulatedDatabase | null, backup?: 
     logger: silentLogger,
   });
   onTestFinished(() => replica.close());
+  if (backup === undefined) await replica.init(GENEROUS_MS);
   await replica.sync(GENEROUS_MS);
   return { replica, address, items: () => database?.items ?? list };
 }

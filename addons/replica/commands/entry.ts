@@ -6,7 +6,7 @@ import type { ValueLimits } from '../../../internal/codec/value-format.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { allocate } from '../../../internal/slab.ts';
-import { asError } from '../../../raft/internal.ts';
+import { asError, hasCode } from '../../../raft/internal.ts';
 import type { Tick } from '../time/cluster-clock.ts';
 import { isVersionList, type VersionList } from './version-list.ts';
 
@@ -58,16 +58,10 @@ interface BootstrappedEntry {
   readonly kind: 'opened';
 }
 
-/** Announces that a voter that lost its disk is about to be removed and re-added. */
-interface ReplacingEntry {
-  readonly kind: 'replacing';
-  readonly server: ServerID;
-}
-
 /** An entry written by a client session. */
 export type SessionEntry = OpenSession | SessionCommand | NoopEntry;
 /** Any entry written by a replica. */
-export type Entry = SessionEntry | TickEntry | BootstrappedEntry | ReplacingEntry;
+export type Entry = SessionEntry | TickEntry | BootstrappedEntry;
 
 /** The first byte of every entry. No other encoding in this package starts with it. */
 const MAGIC_BYTE = 0xc1;
@@ -82,7 +76,8 @@ const COMMAND = 1;
 const NOTHING = 2;
 const TICK = 3;
 const OPENED = 4;
-const REPLACING = 5;
+/** Reserved: see {@link prereleaseDataError}. */
+const PRERELEASE = 5;
 
 /** Byte offsets of a command's fields, which follow its kind. The payload follows the route. */
 const NUMBER_OFFSET = 3;
@@ -159,7 +154,6 @@ function newEntry(sizeBytes: number): Uint8Array {
 function fieldsOf(entry: Exclude<Entry, SessionCommand>): unknown[] {
   if (entry.kind === 'tick') return [TICK, entry.tick, entry.elapsedMs];
   if (entry.kind === 'opened') return [OPENED];
-  if (entry.kind === 'replacing') return [REPLACING, entry.server];
   const { server, session } = entry;
   if (entry.kind === 'open') return [OPEN, server, session, entry.replaces, entry.machines];
   return [NOTHING, server, session, entry.number];
@@ -189,12 +183,25 @@ function parseTick([, tick, elapsedMs]: readonly unknown[]): TickEntry | null {
   return { kind: 'tick', tick, elapsedMs };
 }
 
+/**
+ * Prerelease builds kept the session and versions of a voter while they replaced it. Ignoring their
+ * record of that could apply later commands under a different version than they did.
+ */
+export function prereleaseDataError(source: 'log' | 'snapshot'): RaftError {
+  return new RaftError(
+    'ERR_UPGRADE_REQUIRED',
+    `the ${source} records an automatic voter replacement by a prerelease build of quorate, which ` +
+      'this release does not support. The data is intact: take a backup with that build, and ' +
+      'restore it with this release (docs/operations/backup-and-restore.md#restore-replicas)',
+  );
+}
+
 function parseEntry(fields: unknown): Entry | null {
   if (!Array.isArray(fields)) return null;
   const [kind, server, session, third, fourth]: unknown[] = fields;
   if (kind === TICK) return parseTick(fields);
   if (kind === OPENED) return { kind: 'opened' };
-  if (kind === REPLACING && isString(server)) return { kind: 'replacing', server };
+  if (kind === PRERELEASE && isString(server)) throw prereleaseDataError('log');
   if (!isString(server) || !isString(session)) return null;
   if (kind === OPEN) {
     if (!isString(third) || !isVersionList(fourth)) return null;
@@ -216,7 +223,7 @@ export function serverOpeningSession(data: Uint8Array): ServerID | null {
 
 /**
  * Decodes an entry. A command's payload is a view into `data`. Throws `ERR_UPGRADE_REQUIRED` for a
- * newer format version, and `ERR_MALFORMED_COMMAND` for any other invalid input.
+ * newer or prerelease format, and `ERR_MALFORMED_COMMAND` for any other invalid input.
  */
 export function decodeEntry(data: Uint8Array): Entry {
   const version = data[1];
@@ -231,6 +238,7 @@ export function decodeEntry(data: Uint8Array): Entry {
         : parseEntry(readValue(data.subarray(HEADER_BYTES), ENTRY_LIMITS));
     if (entry !== null) return entry;
   } catch (error) {
+    if (hasCode(error, 'ERR_UPGRADE_REQUIRED')) throw error;
     cause = asError(error);
   }
   throw new RaftError('ERR_MALFORMED_COMMAND', 'malformed replica log entry', { cause });

@@ -10,6 +10,7 @@ import {
 } from '../../../raft/internal.ts';
 import type { ClusterClock } from '../time/cluster-clock.ts';
 import { BuiltInMachine } from './built-in.ts';
+import { prereleaseDataError } from './entry.ts';
 import type { MachineAdapter, MachineSet } from './machine-set.ts';
 import type { SessionTable } from './session-table.ts';
 import {
@@ -74,7 +75,7 @@ export class ReplicaSnapshots {
   async check(reader: Chunks): Promise<void> {
     const snapshot = new SnapshotReader(reader, this.#state.slicer.start());
     const header = await snapshot.header();
-    if (this.#isTooOldFor(header)) return;
+    if (this.#isUnsupported(header)) return;
     for (const [name, version] of header.machines) {
       const { machine } = this.#state.machines.get(name);
       for await (const value of snapshot.list()) parseMachineItem(machine, value, version);
@@ -87,6 +88,7 @@ export class ReplicaSnapshots {
     const { machines, sessions, versions, time, activate, replaced } = this.#state;
     const snapshot = new SnapshotReader(reader, this.#state.slicer.start());
     const header = await snapshot.header();
+    if (header.replacing.length > 0) this.#state.halt(prereleaseDataError('snapshot'));
     activate(header.machines);
     this.#assertSameStorageKinds(header);
     this.#assertHasUsedMachines(header);
@@ -98,7 +100,6 @@ export class ReplicaSnapshots {
     time.restore(header.time);
     sessions.replace(header.sessions);
     sessions.isOpen = header.isOpen;
-    versions.replacing = new Map(header.replacing);
     versions.replace(header.voters, header.machines);
     // The next lock holder must not run until the staged databases have been swapped in.
     if (header.isStaged !== true) replaced();
@@ -110,7 +111,7 @@ export class ReplicaSnapshots {
     const header = await snapshot.header();
     const inMemory = new SnapshotCopy(slices);
     await inMemory.add([{ ...this.#withoutDatabases(header), isStaged: true }]);
-    if (this.#isTooOldFor(header)) return inMemory.chunks;
+    if (this.#isUnsupported(header)) return inMemory.chunks;
     for (const [name, version] of header.machines) {
       const adapter = this.#state.machines.get(name);
       if (adapter.database !== null) await adapter.load(snapshot.list(), version);
@@ -125,12 +126,11 @@ export class ReplicaSnapshots {
     const { sessions, versions, time } = this.#state;
     const { voters, activeVersions: machines } = versions;
     const { isOpen } = sessions;
-    const replacing = [...versions.replacing];
     return {
       isOpen,
       sessions: sessions.entries(),
       voters,
-      replacing,
+      replacing: [],
       time: time.snapshot(),
       machines,
     };
@@ -157,11 +157,11 @@ export class ReplicaSnapshots {
     return durable.length > 0 ? { ...header, durable } : header;
   }
 
-  /** Outdated code must not just reject the snapshot and continue: `restore` stops the replica. */
-  #isTooOldFor({ machines: active }: SnapshotHeader): boolean {
-    return (
-      outdatedCodeError(this.#state.server, this.#state.machines.supportedVersions, active) !== null
-    );
+  /** The replica must not just reject such a snapshot and continue: `restore` stops it. */
+  #isUnsupported({ machines: active, replacing }: SnapshotHeader): boolean {
+    const { server, machines } = this.#state;
+    if (replacing.length > 0) return true;
+    return outdatedCodeError(server, machines.supportedVersions, active) !== null;
   }
 
   /**

@@ -135,11 +135,6 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     return this.#sessions.get(server);
   }
 
-  /** Returns true for a voter that lost its disk, until it is promoted again or finally removed. */
-  isReplacing(id: ServerID): boolean {
-    return this.#versions.replacing.has(id);
-  }
-
   versionOf(machine: string): number {
     return this.#versions.of(machine);
   }
@@ -231,7 +226,6 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
       else if (entry.kind === 'tick') yield* this.#tick(entry, log);
       else if (entry.kind === 'open') this.#open(entry);
       else if (entry.kind === 'opened') this.#sessions.isOpen = true;
-      else if (entry.kind === 'replacing') this.#versions.replacing.set(entry.server, 'voter');
       else if (!this.#sessions.accept(entry)) {
         yield* run.flush();
         if (entry.server === this.#options.server) this.#notifySession(null);
@@ -247,7 +241,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     yield* run.flush();
   }
 
-  /** An entry from a newer release is not a state machine failure, and must never be skipped. */
+  /** An entry from another release is not a state machine failure, and must never be skipped. */
   #decode(data: Uint8Array): Entry {
     try {
       return decodeEntry(data);
@@ -297,8 +291,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
 
   #configure(configuration: Configuration): void {
     this.#versions.configure(configuration);
-    const { replacing } = this.#versions;
-    this.#sessions.retain((id) => inConfiguration(configuration, id) || replacing.has(id));
+    this.#sessions.retain((id) => inConfiguration(configuration, id));
     this.#raiseVersions();
     this.#notifySession(null);
     this.#options.configured(configuration);

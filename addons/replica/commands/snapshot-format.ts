@@ -9,7 +9,7 @@ import type { MachineSet } from './machine-set.ts';
 import type { Session } from './session-table.ts';
 import { isDurableMachine } from './state-machine.ts';
 import { isVersionList, type VersionList } from './version-list.ts';
-import { describeMachine, type ReplacementStage } from './version-table.ts';
+import { describeMachine } from './version-table.ts';
 
 /** The replicated state that belongs to no state machine. */
 export interface SnapshotHeader {
@@ -17,8 +17,8 @@ export interface SnapshotHeader {
   /** True once bootstrap has completed; see `BootstrappedEntry`. */
   readonly isOpen: boolean;
   readonly voters: readonly ServerID[];
-  /** See `VersionTable.replacing`. */
-  readonly replacing: readonly [ServerID, ReplacementStage][];
+  /** Reserved, and written empty: see `prereleaseDataError`. */
+  readonly replacing: readonly unknown[];
   readonly time: ClockItem;
   /** The state machines whose items follow, in this order, with their active versions. */
   readonly machines: VersionList;

@@ -1,11 +1,8 @@
 import type { Configuration, ServerID } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { inConfiguration, votersOf } from '../../../raft/internal.ts';
+import { votersOf } from '../../../raft/internal.ts';
 import type { SessionTable } from './session-table.ts';
 import { type VersionList, versionIn } from './version-list.ts';
-
-/** The current stage of a voter's replacement. */
-export type ReplacementStage = 'voter' | 'removed' | 'nonvoter';
 
 /**
  * Tracks the active version of each state machine. The table is replicated state, so every replica
@@ -18,8 +15,6 @@ export type ReplacementStage = 'voter' | 'removed' | 'nonvoter';
 export class VersionTable {
   readonly #sessions: Pick<SessionTable, 'get' | 'entries'>;
   #voters: readonly ServerID[] = [];
-  /** Voters being replaced after disk loss. They will rejoin, so their versions still count. */
-  replacing = new Map<ServerID, ReplacementStage>();
   /** The active version of each machine that has applied a command. */
   #active = new Map<string, number>();
 
@@ -27,7 +22,7 @@ export class VersionTable {
     this.#sessions = sessions;
   }
 
-  /** The voters in the last applied configuration, plus those being replaced. */
+  /** The voters in the last applied configuration. */
   get voters(): readonly ServerID[] {
     return this.#voters;
   }
@@ -66,29 +61,9 @@ export class VersionTable {
     this.#active.set(machine, this.of(machine));
   }
 
-  /**
-   * Applies a configuration. A replacement finishes when the re-added non-voter is promoted or
-   * removed. If the leader failed before re-adding it, the replacement finishes at the next change
-   * to another voter. Diskless workers may join or leave at any time, even between the two steps.
-   */
+  /** Applies a configuration. */
   configure(configuration: Configuration): void {
-    const voters = votersOf(configuration).map(({ id }) => id);
-    const stageOf = (id: ServerID): ReplacementStage => {
-      if (voters.includes(id)) return 'voter';
-      return inConfiguration(configuration, id) ? 'nonvoter' : 'removed';
-    };
-    const isOtherChange = [...this.replacing].every(([id, before]) => stageOf(id) === before);
-    const othersOf = (ids: readonly ServerID[]) => ids.filter((id) => !this.replacing.has(id));
-    const hasOtherVoters = othersOf(voters).join() !== othersOf(this.#voters).join();
-    for (const [id, before] of this.replacing) {
-      const now = stageOf(id);
-      const isOver = isOtherChange
-        ? now === 'removed' && hasOtherVoters
-        : before === 'nonvoter' && now !== before;
-      if (isOver) this.replacing.delete(id);
-      else this.replacing.set(id, now);
-    }
-    this.#voters = [...new Set([...voters, ...this.replacing.keys()])];
+    this.#voters = votersOf(configuration).map(({ id }) => id);
   }
 
   /** Raises each version for which all voters announced newer code. Returns the raised versions. */

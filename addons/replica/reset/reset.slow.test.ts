@@ -51,6 +51,7 @@ async function cluster(ids: string, mapOf = (data: string) => join(data, 'map'),
     return { replica, map: options.machine };
   };
   const all = await Promise.all([...ids].map(start));
+  await all[0]?.replica.init(GENEROUS_MS);
   for (const { replica } of all) await waitFor('ready', async () => replica.ready);
   for (const key of ['first', 'second']) {
     await all[0]?.replica.apply({ set: [key, ids] }, GENEROUS_MS);

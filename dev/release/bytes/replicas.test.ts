@@ -54,6 +54,7 @@ async function runSingleReplica() {
   const config = { heartbeatTimeout: 10, electionTimeout: 10, leaderLeaseTimeout: 10 };
   const options = { id: 'a', peers: { a: 'a' }, config, ...newMachines() };
   const { replica, store, backups } = await startTapped(network, options);
+  await replica.init();
   await replica.apply({ set: ['key', { list: [1, 'two'] }] });
   await replica.apply({ set: [1.5, true], ttl: 60_000, expected: undefined });
   await replica.apply({ set: ['gone', 1] });
@@ -108,6 +109,7 @@ async function runCluster({ backup }: Awaited<ReturnType<typeof runSingleReplica
   await b.replica.join('c');
   await network.until(() => c.replica.ready);
   await c.replica.close();
+  await a.replica.leave('c');
   const emptied = await start('c', ['a']);
   await network.until(() => emptied.replica.ready);
   const d = await startTapped(network, { id: 'd', join: ['a'], voter: false, ...newMachines() });
@@ -151,7 +153,7 @@ describe('replica formats', () => {
     const { commands } = alone.store;
     const later = cluster.stores.flatMap((store) => store.commands);
     const lines = commands.filter((one) => kindOf(one) !== 'tick').map(masked);
-    for (const kind of ['tick', 'nothing', 'replacing']) {
+    for (const kind of ['tick', 'nothing']) {
       const command = [...commands, ...later].find((one) => kindOf(one) === kind);
       lines.push(masked(command ?? expect.fail(`expected an entry of the kind ${kind}`)));
     }

@@ -44,10 +44,11 @@ export async function openRaftNode(data: string, store: 'wal' | 'lmdb') {
 }
 
 /** Starts a replica on a data directory and waits until it has applied its log. */
-export async function openReplica(data: string) {
+export async function openReplica(data: string, { isNew = false } = {}) {
   const { machine, machines } = newMachines(data);
   const options = { ...baseOptions, cluster: 'fixtures', listen: '127.0.0.1:0', data };
   const replica = await startReplica({ ...options, machine, machines, logger: silentLogger });
+  if (isNew) await replica.init(GENEROUS_MS);
   await replica.sync(GENEROUS_MS);
   const maps = (['memory', 'disk'] as const).map((name) => ({
     map: machines[name],

@@ -22,7 +22,7 @@ async function writeRaftNode(data: string, store: 'wal' | 'lmdb'): Promise<void>
 
 /** Everything is written twice: before a snapshot, and after it. */
 async function writeReplica(data: string): Promise<Uint8Array[]> {
-  const { replica, maps } = await openReplica(data);
+  const { replica, maps } = await openReplica(data, { isNew: true });
   const backup: Uint8Array[] = [];
   for (const line of LINES) {
     const lock = await replica.lock(line, { ttl: DAY_MS });

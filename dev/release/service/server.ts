@@ -20,6 +20,8 @@ export interface ServerOptions {
 
 interface Server {
   raft(): Raft | null;
+  /** Creates a cluster of replicas. */
+  init?(): Promise<void>;
   isReady(): boolean;
   write(line: string): Promise<unknown>;
   state(): Promise<object>;
@@ -68,6 +70,7 @@ async function startReplicaServer({ kind, id, peers, data }: ServerOptions): Pro
   if (!isHolder) void replica.singleton('job', job, { ttl: 3000 });
   return {
     raft: () => replica.raft,
+    init: () => replica.init(TIMEOUT_MS),
     isReady: () => replica.ready,
     write: (line) =>
       Promise.all([
@@ -92,6 +95,7 @@ async function startReplicaServer({ kind, id, peers, data }: ServerOptions): Pro
 }
 
 async function handleRequest(server: Server, op: string, text: string): Promise<unknown> {
+  if (op === 'init') return await server.init?.();
   if (op === 'write') return await server.write(text);
   if (op === 'state') return await server.state();
   if (op === 'isReady') return server.isReady();

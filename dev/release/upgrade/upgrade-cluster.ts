@@ -52,7 +52,9 @@ export class UpgradeCluster {
   async startAll(build: Build): Promise<void> {
     const ids = Object.keys(this.#kinds);
     for (const id of ids) if (this.#kinds[id] !== 'holder') this.#peers[id] = await freeAddress();
-    await Promise.all(ids.map((id) => this.#start(id, build)));
+    const started = ids.map((id) => this.#start(id, build));
+    const founder = ids.find((id) => this.#kinds[id] === 'replica');
+    await Promise.all([...started, founder && this.#request(founder, 'init')]);
   }
 
   /** Restarts a member on the given build and transfers leadership to it. */
