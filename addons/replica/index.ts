@@ -31,6 +31,7 @@
  * 42
  * ```
  *
+ * @experimental
  * @packageDocumentation
  */
 

@@ -74,6 +74,7 @@ const node: Platform = {
  * Resolves without waiting for the other replicas, so that your service can respond to probes; see
  * {@link Replica.ready}. `apply()` and `sync()` wait until the cluster is available.
  *
+ * @experimental
  * @param options validated and copied during the call
  * @returns rejects with `ERR_INVALID_ARGUMENT` for an unknown or wrongly typed option, or an object
  *   that another replica is using; `ERR_INVALID_CONFIG` for conflicting options or an invalid

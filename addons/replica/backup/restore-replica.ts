@@ -11,7 +11,11 @@ import type { ReplicaStore } from '../options.ts';
 import { backupState } from './backup-state.ts';
 import { notEmptyError, restoreStore } from './restore.ts';
 
-/** Options for {@link restoreReplica}. */
+/**
+ * Options for {@link restoreReplica}.
+ *
+ * @experimental
+ */
 export interface RestoreOptions {
   /** The path of a backup file, as produced by `Replica.backup`. */
   readonly backup: string;
@@ -41,6 +45,7 @@ const readRestoreOptions = fieldsOf<RestoreOptions>(
  * start, that replica bootstraps a new cluster from the backup. Start the other replicas with empty
  * directories so that they join it. Do not call `init()`.
  *
+ * @experimental
  * @returns resolves when the backup is on disk. Rejects without changing anything with
  *   `ERR_INVALID_BACKUP` for a corrupt file, `ERR_MALFORMED_SNAPSHOT` for a backup of Raft nodes
  *   that are not replicas, `ERR_CANT_BOOTSTRAP` if the target already has data, and

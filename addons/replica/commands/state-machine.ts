@@ -13,6 +13,8 @@ import { BuiltInMachine } from './built-in.ts';
  *
  * Declare yours with `satisfies StateMachine`: a type annotation would erase your command and
  * response types.
+ *
+ * @experimental
  */
 export interface StateMachine {
   /**

@@ -5,7 +5,11 @@ import type { Logger } from '../../../internal/log/logger.ts';
 import { asError, copyValue } from '../../../raft/internal.ts';
 import type { SnapshotStream } from './snapshot-stream.ts';
 
-/** A command that one of the replica's state machines has applied. */
+/**
+ * A command that one of the replica's state machines has applied.
+ *
+ * @experimental
+ */
 export interface AppliedCommand {
   /** The command's log index, which increases with each command. */
   readonly index: number;
@@ -15,7 +19,11 @@ export interface AppliedCommand {
   readonly command: unknown;
 }
 
-/** Maps each replica event to its listener's argument. See `docs/guides/replicas.md`. */
+/**
+ * Maps each replica event to its listener's argument. See `docs/guides/replicas.md`.
+ *
+ * @experimental
+ */
 export interface ReplicaEvents {
   /** A server has become a member. */
   readonly join: Server;
@@ -51,14 +59,22 @@ export interface ReplicaEvents {
   };
 }
 
-/** A listener for one event type. A `refresh` listener may return a snapshot. */
+/**
+ * A listener for one event type. A `refresh` listener may return a snapshot.
+ *
+ * @experimental
+ */
 export type ReplicaListener<T extends keyof ReplicaEvents> = (
   event: ReplicaEvents[T],
 ) => T extends 'refresh'
   ? SnapshotStream | null | undefined | Promise<SnapshotStream | null | undefined>
   : unknown;
 
-/** An optional listener for each event type. */
+/**
+ * An optional listener for each event type.
+ *
+ * @experimental
+ */
 export type ReplicaListeners = { readonly [T in keyof ReplicaEvents]?: ReplicaListener<T> };
 
 type Listeners = { readonly [T in keyof ReplicaEvents]: Set<ReplicaListener<T>> };

@@ -33,6 +33,8 @@ interface WebStream {
 
 /**
  * A stream of the bytes produced by `replica.snapshot()`, such as the `body` of a `fetch` response.
+ *
+ * @experimental
  */
 export type SnapshotStream = AsyncIterable<Uint8Array> | WebStream;
 

@@ -27,6 +27,7 @@ import {
 /**
  * A function that `singleton` or `once` runs while holding a lock.
  *
+ * @experimental
  * @param signal aborted when the job should stop; see {@link Lock.signal}
  * @param token the fencing token, for external systems and `replica.apply(command, { lock: token
  *   })`

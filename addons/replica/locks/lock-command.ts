@@ -4,7 +4,11 @@ import type { Tick } from '../time/cluster-clock.ts';
 /** The reserved name of the lock state machine. */
 export const LOCKS = 'quorate/locks';
 
-/** The mode of a lock: `exclusive` allows a single holder, and `shared` allows any number. */
+/**
+ * The mode of a lock: `exclusive` allows a single holder, and `shared` allows any number.
+ *
+ * @experimental
+ */
 export type LockMode = 'exclusive' | 'shared';
 
 export const MIN_TTL_MS = 1000;

@@ -7,7 +7,11 @@ import type { LockMode } from './lock-command.ts';
 import { type LockRequestOptions, parseLockCall } from './lock-options.ts';
 import type { Lock, LockRunner } from './lock-runner.ts';
 
-/** Describes a held lock or a pending request. */
+/**
+ * Describes a held lock or a pending request.
+ *
+ * @experimental
+ */
 export interface LockInfo {
   /** The lock name. Jobs use `-singleton/NAME`, `-once/NAME` and `-keep/NUMBER`. */
   name: string;
@@ -17,7 +21,11 @@ export interface LockInfo {
   clientId: ServerID;
 }
 
-/** The result of {@link LockManager.query}. Both lists are in request order. */
+/**
+ * The result of {@link LockManager.query}. Both lists are in request order.
+ *
+ * @experimental
+ */
 export interface LockManagerSnapshot {
   /** The locks that are held. */
   held: LockInfo[];
@@ -28,6 +36,8 @@ export interface LockManagerSnapshot {
 /**
  * Provides distributed locks through the `LockManager` interface (`navigator.locks`) of the
  * [Web Locks API](https://w3c.github.io/web-locks/). `docs/guides/distributed-locks.md` lists the differences.
+ *
+ * @experimental
  */
 export interface LockManager {
   /**

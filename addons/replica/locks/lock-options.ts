@@ -4,7 +4,11 @@ import { parseTimeout } from '../../../raft/internal.ts';
 import { isBetween, isLockMode, type LockMode, MAX_TTL_MS, MIN_TTL_MS } from './lock-command.ts';
 import type { HoldCall } from './lock-runner.ts';
 
-/** Options for `replica.singleton`, also accepted by every other lock API. */
+/**
+ * Options for `replica.singleton`, also accepted by every other lock API.
+ *
+ * @experimental
+ */
 export interface LeaseOptions {
   /**
    * How long the lock stays held after its process dies or stalls, in milliseconds, from 1000 to
@@ -14,7 +18,11 @@ export interface LeaseOptions {
   readonly ttl?: number | undefined;
 }
 
-/** Options for `replica.lock`. */
+/**
+ * Options for `replica.lock`.
+ *
+ * @experimental
+ */
 export interface LockOptions extends LeaseOptions {
   /** Allows any number of `shared` holders, or one `exclusive` holder. Default: `exclusive`. */
   readonly mode?: LockMode | undefined;
@@ -22,7 +30,11 @@ export interface LockOptions extends LeaseOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Options for `replica.locks.request`. */
+/**
+ * Options for `replica.locks.request`.
+ *
+ * @experimental
+ */
 export interface LockRequestOptions extends LockOptions {
   /** If true, the callback receives `null` instead of waiting for the lock. Default: false. */
   readonly ifAvailable?: boolean | undefined;
@@ -30,7 +42,11 @@ export interface LockRequestOptions extends LockOptions {
   readonly steal?: false | undefined;
 }
 
-/** Options for `replica.once`. */
+/**
+ * Options for `replica.once`.
+ *
+ * @experimental
+ */
 export interface OnceOptions extends LeaseOptions {
   /**
    * Determines what happens if the job does not complete. With `retry`, the next caller runs it

@@ -16,7 +16,11 @@ import { type LockCall, LockClient, type LockEffect, type LockInput } from './lo
 import type { LockCommand, LockMode } from './lock-command.ts';
 import type { LockTable } from './lock-table.ts';
 
-/** A lock held by this process. Extends the Web Locks `Lock` with a fencing token and a signal. */
+/**
+ * A lock held by this process. Extends the Web Locks `Lock` with a fencing token and a signal.
+ *
+ * @experimental
+ */
 export interface Lock {
   /** The requested name. */
   readonly name: string;
@@ -36,7 +40,11 @@ export interface Lock {
   readonly signal: AbortSignal;
 }
 
-/** A {@link Lock} that is held until it is released. See `Replica.lock`. */
+/**
+ * A {@link Lock} that is held until it is released. See `Replica.lock`.
+ *
+ * @experimental
+ */
 export interface ReleasableLock extends Lock {
   /** Releases the lock. Never rejects, and is idempotent. */
   release(): Promise<void>;

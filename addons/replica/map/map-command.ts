@@ -1,4 +1,8 @@
-/** Sets or deletes one key of a `ReplicatedMap`. */
+/**
+ * Sets or deletes one key of a `ReplicatedMap`.
+ *
+ * @experimental
+ */
 export type MapWrite<K, V> =
   | {
       /** Sets the key to this value, which must not be `undefined`. */
@@ -21,7 +25,11 @@ export type MapWrite<K, V> =
       readonly ttl?: undefined;
     };
 
-/** A single-key command for a `ReplicatedMap`. Its result is the key's previous value. */
+/**
+ * A single-key command for a `ReplicatedMap`. Its result is the key's previous value.
+ *
+ * @experimental
+ */
 export type MapCommand<K, V> = MapWrite<K, V> & {
   /**
    * Makes the write a compare-and-set: the key must have this value, or be absent for `undefined`.
@@ -30,7 +38,11 @@ export type MapCommand<K, V> = MapWrite<K, V> & {
   readonly expected?: V | undefined;
 };
 
-/** A condition of a {@link MapTransaction}. With both `revision` and `value`, both must hold. */
+/**
+ * A condition of a {@link MapTransaction}. With both `revision` and `value`, both must hold.
+ *
+ * @experimental
+ */
 export type MapCheck<K, V> =
   | {
       /** The key to check. */
@@ -45,7 +57,11 @@ export type MapCheck<K, V> =
       readonly value: V | undefined;
     };
 
-/** A command that checks several keys of a `ReplicatedMap`, and applies its changes atomically. */
+/**
+ * A command that checks several keys of a `ReplicatedMap`, and applies its changes atomically.
+ *
+ * @experimental
+ */
 export interface MapTransaction<K, V> {
   /** At most 1,000 conditions, evaluated before any change is made. Default: none. */
   readonly checks?: readonly MapCheck<K, V>[] | undefined;
@@ -53,7 +69,11 @@ export interface MapTransaction<K, V> {
   readonly changes: readonly MapWrite<K, V>[];
 }
 
-/** The result of a {@link MapTransaction}. */
+/**
+ * The result of a {@link MapTransaction}.
+ *
+ * @experimental
+ */
 export type TransactionResult<K> =
   | {
       /** All checks passed, and all changes were made. */

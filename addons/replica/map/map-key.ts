@@ -1,7 +1,11 @@
 import { throwInvalid } from '../../../internal/checks.ts';
 import { MAX_KEY_LENGTH } from '../../../internal/codec/value-format.ts';
 
-/** A key of a `ReplicatedMap`: a finite number, or a string of at most 16,000 characters. */
+/**
+ * A key of a `ReplicatedMap`: a finite number, or a string of at most 16,000 characters.
+ *
+ * @experimental
+ */
 export type MapKey = string | number;
 
 /** Sorts before every key. */

@@ -8,7 +8,11 @@ import type { MapMachine } from './map-machine.ts';
 import { MemoryMapMachine } from './memory-map-machine.ts';
 import { type MapChange, type WatchOptions, watchMap } from './watch.ts';
 
-/** An entry returned by {@link ReplicatedMap.list}. It can be used as a transaction check. */
+/**
+ * An entry returned by {@link ReplicatedMap.list}. It can be used as a transaction check.
+ *
+ * @experimental
+ */
 export interface MapEntry<K, V> {
   /** The key. */
   readonly key: K;
@@ -18,7 +22,11 @@ export interface MapEntry<K, V> {
   readonly revision: number;
 }
 
-/** Options for {@link ReplicatedMap.list}. */
+/**
+ * Options for {@link ReplicatedMap.list}.
+ *
+ * @experimental
+ */
 export interface ListOptions {
   /** Lists only keys with this prefix. Numeric keys match only `''`. Default: all keys. */
   readonly prefix?: string | undefined;
@@ -28,7 +36,11 @@ export interface ListOptions {
   readonly limit?: number | undefined;
 }
 
-/** A machine accepted by `startReplica`: a custom in-memory or durable state machine, or a map. */
+/**
+ * A machine accepted by `startReplica`: a custom in-memory or durable state machine, or a map.
+ *
+ * @experimental
+ */
 export type Machine = StateMachine | DurableMachine | ReplicatedMap<MapKey, unknown>;
 
 /** The state machine behind each map, hidden from users. */
@@ -39,6 +51,8 @@ const machines = new WeakMap<object, MapMachine>();
  * such as `replica.apply({ set: [key, value] })`. Every read returns a copy that is safe to mutate.
  * Reads are local and may be stale: call `replica.sync()` first for a linearizable read. Create one
  * with {@link replicatedMap}, or with `durableMap` to store it on disk.
+ *
+ * @experimental
  */
 export class ReplicatedMap<K extends MapKey, V> {
   // The machine does not know `K` and `V`. The command types make the casts below safe.
@@ -156,6 +170,7 @@ export class ReplicatedMap<K extends MapKey, V> {
  * `machines`. Keys are strings or finite numbers, and values are serializable data. A map can be
  * used by only one replica at a time.
  *
+ * @experimental
  * @example
  * ```ts
  * import { replicatedMap, startReplica } from 'quorate/replica';

@@ -5,7 +5,11 @@ import { BEFORE_ALL_KEYS, type MapKey } from './map-key.ts';
 import type { MapStore } from './map-store.ts';
 import { unpackValue } from './packed-bytes.ts';
 
-/** An event yielded by `ReplicatedMap.watch`. Each watch receives its own copies of the values. */
+/**
+ * An event yielded by `ReplicatedMap.watch`. Each watch receives its own copies of the values.
+ *
+ * @experimental
+ */
 export type MapChange<K, V> = (
   | {
       /** The key has a new value. */
@@ -36,7 +40,11 @@ export type MapChange<K, V> = (
   readonly cursor: string;
 };
 
-/** Options for `ReplicatedMap.watch`. */
+/**
+ * Options for `ReplicatedMap.watch`.
+ *
+ * @experimental
+ */
 export interface WatchOptions {
   /**
    * Resumes after the change with this `cursor`. If the cursor comes from another replica or an

@@ -14,6 +14,8 @@ const RESET_CODES: readonly RaftErrorCode[] = [
  * interrupted reset, in which case the remedy is {@link resetReplica}. Returns false for a full
  * disk, a locked store, data from a newer release, a database that may belong to another cluster, a
  * state machine error, and `null`.
+ *
+ * @experimental
  */
 export function needsReset(error: unknown): boolean {
   return hasCause(error, RESET_CODES);

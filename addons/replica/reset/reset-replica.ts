@@ -18,7 +18,11 @@ import { type Machine, machineOf } from '../map/replicated-map.ts';
 import type { ReplicaStore } from '../options.ts';
 import { isBootstrapIncomplete } from './incomplete-bootstrap.ts';
 
-/** Options for {@link resetReplica}. Extra keys are ignored, so `startReplica` options work. */
+/**
+ * Options for {@link resetReplica}. Extra keys are ignored, so `startReplica` options work.
+ *
+ * @experimental
+ */
 export interface ResetOptions {
   /** The replica's server ID. Default: the ID stored in its data. */
   readonly id?: string | undefined;
@@ -49,7 +53,11 @@ export interface ResetOptions {
   readonly acceptDataLoss?: string | undefined;
 }
 
-/** The result of {@link resetReplica}. */
+/**
+ * The result of {@link resetReplica}.
+ *
+ * @experimental
+ */
 export interface ResetReport {
   /** A short explanation of why the reset was allowed. */
   readonly reason: string;
@@ -77,6 +85,7 @@ async function openStreamLayer(tls: unknown): Promise<StreamLayer> {
  * if the data is intact and its cluster never finished bootstrapping, or with `acceptDataLoss`. See
  * docs/operations/disaster-recovery.md#reset-a-replica-automatically for an example.
  *
+ * @experimental
  * @returns rejects without moving anything with `ERR_RESET_REJECTED`, which gives the reason and
  *   remedy; `ERR_STORE_LOCKED` if the replica is running; or `ERR_INVALID_ARGUMENT` or
  *   `ERR_INVALID_CONFIG` for invalid options. After an I/O error, call it again
