@@ -43,11 +43,14 @@ it.concurrent('survives a second fault during an interrupted scale-down', async 
   // Two of the four voters are now down, but only one has lost its data.
   await release.loseVolumes('cfg-0');
   expect(await release.run('status.sh 2>&1 || true')).toContain('scaling is unfinished');
-  await release.run('scale.sh 5');
+  await release.shell.interrupt('scale.sh 5', /all 5 replicas to serve/);
+  await release.run('replace-volume.sh --yes cfg-0; scale.sh 5');
   await release.expectIntact(5);
 
   await release.shell.interrupt('scale.sh --yes 3', /to remove cfg-3/);
   await release.loseVolumes('cfg-0');
+  await release.shell.interrupt('scale.sh --yes 3', /the remaining replicas to be healthy/);
+  await release.run('replace-volume.sh --yes cfg-0');
   await release.shell.interrupt('scale.sh --yes 3', /to remove cfg-3/);
 
   // With a second lost volume, the quorum is gone permanently.
@@ -230,7 +233,7 @@ it.concurrent('waits for a scheduled backup after losing all volumes', async (co
   await expect(release.run('bootstrap.sh --yes')).rejects.toThrow('has existed before');
   await eventually('the replicas to explain why they wait', async () => {
     const logs = await Promise.all(PODS.map((pod) => release.run(`kubectl logs ${pod}`)));
-    return logs.every((log) => log.includes('bootstrap'));
+    return logs.every((log) => log.includes('found no cluster'));
   });
   await sleep(BOOTSTRAP_WINDOW_MS);
   expect(await release.status()).toMatchObject({ health: 'DOWN', clusterID: null });
@@ -269,8 +272,36 @@ it.concurrent('replaces each volume', async (context) => {
   await release.run('backup.sh good.tar.gz; kubectl delete pvc data-cfg-1 --wait=false');
   await release.shell.interrupt('restore.sh --yes good.tar.gz', /the deletion of data-cfg-1/);
   await release.shell.interrupt('replace-volume.sh --yes cfg-1', /a new volume for cfg-1/);
+  await release.shell.interrupt('replace-volume.sh --yes cfg-1', /removed the empty voter/);
   await release.run('replace-volume.sh --yes cfg-0 cfg-1 cfg-2');
   expect(new Set([...before, ...(await release.uids('pvc'))]).size).toBe(6);
+  await release.expectIntact();
+});
+
+it.concurrent('replaces the volumes after all claims were deleted by mistake', async (context) => {
+  const release = await Release.install(context, 'claims');
+  await release.run(`kubectl delete pvc ${REPLICAS} --wait=false`);
+  await expect(release.run('upgrade.sh')).rejects.toThrow('run replace-volume.sh on it');
+  for (const pod of PODS) {
+    await release.run(`kubectl delete pod ${pod}; replace-volume.sh --yes ${pod}`);
+  }
+  await release.expectIntact();
+});
+
+it.concurrent('stops an upgrade to a wrong data path, and keeps the volume', async (context) => {
+  const release = await Release.install(context, 'path');
+  const volumes = await release.uids('pvc');
+  const value = '--import=data:text/javascript,process.env.DATA_DIR+=2';
+  const upgrade = `upgrade.sh --set-json 'env=${JSON.stringify([{ name: 'NODE_OPTIONS', value }])}'`;
+  await release.shell.interrupt(upgrade, /other than cfg-1/);
+  await eventually('the leader to refuse cfg-0', async () =>
+    (await release.run('kubectl logs cfg-0')).includes('is a voter, but has no data'),
+  );
+  await expect(release.run('TIMEOUT_SECONDS=5 upgrade.sh')).rejects.toThrow('cfg-0 is not ready');
+  await expect(release.run('replace-volume.sh --yes cfg-0')).rejects.toThrow('its volume has data');
+
+  await release.run("upgrade.sh --set-json 'env=[]'");
+  expect(await release.uids('pvc')).toEqual(volumes);
   await release.expectIntact();
 });
 
@@ -346,20 +377,26 @@ it.concurrent('rotates the certificate without a restart', async (context) => {
 it.concurrent('installs and reinstalls, but bootstraps only once', async (context) => {
   const release = await Release.prepare(context, 'install');
   const install = 'install.sh -f "$VALUES"';
-  const permission = () => release.get('configmap cfg-control', '.data.bootstrap');
+  const record = () => release.get('configmap cfg-control', '.data.bootstrap');
   const broken = `${install} --set image=missing:1`;
   await release.shell.interrupt(`${broken},replicas=5`, /the cluster to form/);
   await expect(release.run('status.sh')).rejects.toThrow('bootstrapping is unfinished');
   await expect(release.run(`TIMEOUT_SECONDS=5 ${broken},replicas=3`)).rejects.toThrow(
     'timed out waiting for the cluster to form',
   );
-  expect(await permission()).toEqual(['pending']);
+  expect(await record()).toEqual(['pending']);
   await release.run(install);
   await release.writeThrough('cfg-http');
 
+  // As if the script had been killed right after `quorate init`, with no pod ready at the rerun.
+  const { clusterID } = await release.status();
+  await release.run(`kubectl patch configmap cfg-control -p '{"data":{"bootstrap":"pending"}}'
+    kubectl delete pods ${REPLICAS} --wait=false; bootstrap.sh`);
+  expect(await release.status()).toMatchObject({ clusterID });
+
   // Revision 2 was applied before the cluster existed.
   await release.run('helm rollback cfg 2; kubectl get service cfg-http');
-  expect(await permission()).toEqual(['false']);
+  expect(await record()).toEqual(['finished']);
   await release.run(`helm uninstall cfg; kubectl delete pods ${REPLICAS} --ignore-not-found`);
 
   expect(await release.run(`${install} 2>&1`)).toContain('has existed before');
@@ -382,7 +419,7 @@ it.concurrent('does not bootstrap again if an unfinished installation loses its 
   await release.shell.interrupt(install, /the cluster to form/);
   await release.run(`helm uninstall cfg; kubectl delete pvc ${REPLICAS}`);
   await expect(release.run(install)).rejects.toThrow('may have existed before');
-  expect(await release.get('configmap cfg-control', '.data.bootstrap')).toEqual(['false']);
+  expect(await release.get('configmap cfg-control', '.data.bootstrap')).toEqual(['finished']);
 });
 
 it.concurrent('serves diskless workers in another namespace across a leader deletion', async (context) => {
@@ -460,5 +497,6 @@ it('loses no data while the controller manager is paused', async (context) => {
     expect(deletions).toEqual([expect.stringMatching(/^\d/), '<none>', '<none>']);
     await release.writers.waitForProgress(5);
   });
+  await release.run('replace-volume.sh --yes cfg-0');
   await release.expectIntact();
 });

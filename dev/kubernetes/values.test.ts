@@ -162,7 +162,7 @@ describe('pod settings', () => {
   });
 
   it.each([
-    [{ env: [{ name: 'BOOTSTRAP', value: 'true' }] }, 'env must not contain BOOTSTRAP'],
+    [{ env: [{ name: 'DATA_DIR', value: '/tmp' }] }, 'env must not contain DATA_DIR'],
     [{ env: [{ name: 'PORT', value: 80 }] }, 'schema'],
     [{ workers: { nodeSelectors: {} } }, 'schema'],
     [{ affinity: { podAntiaffinity: {} } }, 'schema'],

@@ -4,17 +4,10 @@ import { json } from 'node:stream/consumers';
 import { replicatedMap, startReplica } from 'quorate/replica';
 
 // The chart sets these variables. PEERS is a JSON object that maps pod names to addresses.
-const { ROLE, CLUSTER, POD_NAME, POD_IP, PEERS, DATA_DIR, BOOTSTRAP, TLS_SERVER_NAME } =
-  process.env;
+const { ROLE, CLUSTER, POD_NAME, POD_IP, PEERS, DATA_DIR, TLS_SERVER_NAME } = process.env;
 const peers = JSON.parse(PEERS);
 
-const replicaOptions = {
-  id: POD_NAME,
-  peers,
-  listen: '0.0.0.0:7400',
-  data: DATA_DIR,
-  bootstrap: BOOTSTRAP === 'true',
-};
+const replicaOptions = { id: POD_NAME, peers, listen: '0.0.0.0:7400', data: DATA_DIR };
 // With an explicit address, a worker can start even while no replica's name resolves.
 const workerOptions = { join: Object.values(peers), voter: false, address: `${POD_IP}:7400` };
 

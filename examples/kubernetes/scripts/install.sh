@@ -18,12 +18,12 @@ if [[ -z $bootstrap$statefulset$volumes$previous_replicas ]]; then
   set_control bootstrap=pending
 fi
 
-if [[ $bootstrap =~ pending|true ]]; then
+if [[ $bootstrap == pending ]]; then
   helm_upgrade --install "$@"
   exec "$(dirname "$0")/bootstrap.sh"
 fi
 
-log 'This cluster has existed before, so bootstrapping stays disabled.' \
+log 'This cluster has existed before, so no new one is created.' \
   'If its volumes are lost, use restore.sh.'
 [[ -n $bootstrap ]] || log 'If you installed the chart directly to create a cluster, use bootstrap.sh.'
 if [[ -n $statefulset ]]; then
@@ -34,5 +34,5 @@ fi
 load_release
 require_no_unfinished_procedure
 wait_for_all_replicas
-set_control bootstrap=false
+set_control bootstrap=finished
 log 'Done'

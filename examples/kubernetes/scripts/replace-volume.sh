@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Usage: replace-volume.sh [--yes] POD...
-# Deletes each pod's volume in turn, and waits until the replica has caught up on a new one.
+# Deletes each pod's volume in turn, removes the member, and waits until the replica has rejoined
+# the cluster on a new volume.
 source "$(dirname "$0")/lib/common.sh"
 source "$(dirname "$0")/lib/maintenance.sh"
 
@@ -23,6 +24,47 @@ release_pod() {
   switch_pods "$1 to leave maintenance mode"
 }
 
+# is_empty_voter POD REPORT: the replica runs without data, and the other voters have a leader.
+is_empty_voter() {
+  jq -e --arg id "$1" '.leader and any(.servers[]; .id == $id and .isVoter and .role == "EMPTY")' \
+    <<<"$2" >/dev/null
+}
+
+# can_delete_volume POD OTHER_PODS: the cluster already does without an empty voter. That one need
+# not wait for the others, some of which an unfinished procedure may have stopped.
+can_delete_volume() {
+  local report
+  if report=$(status_json "$1") && is_empty_voter "$1" "$report"; then return 0; fi
+  if contains "$held" "$1"; then are_serving_without_held "$2" strict; else are_serving "$2" strict; fi
+}
+
+# A new volume would not help a replica that ignores its volume.
+require_correct_path() {
+  local report
+  report=$(status_json "$1") && is_empty_voter "$1" "$report" || return 0
+  [[ -z $(last_entry "$1" 2>/dev/null) ]] ||
+    fail "$1 runs without data, although its volume has data in $DATA_DIR. Make the image use" \
+      'DATA_DIR, and apply it with upgrade.sh.'
+}
+
+# rejoin POD: succeeds once the replica has caught up. The leader refuses an empty voter until it is
+# removed. Call this only after the old volume is gone, because starting on it could now lose writes.
+rejoin() {
+  local report
+  report=$(status_json "$1") || { are_ready "$1"; return 1; }
+  if is_empty_voter "$1" "$report"; then
+    quorate_tls "$(jq -r .leader <<<"$report")" members remove "$LOCAL_REPLICA" "$1" --yes >/dev/null &&
+      echo "removed the empty voter $1"
+    return 1
+  fi
+  # shellcheck disable=SC2016
+  check --arg id "$1" 'input | select(.leader and any(.servers[]; .id == $id and .isVoter and .isWorking) | not)
+    | "\($id) has not rejoined"' <<<"$report" || return 1
+  # In a restored cluster, no replica is ready until all have joined.
+  are_ready "$1" ||
+    { [[ -n $held$unready ]] && jq -e 'any(.findings[]; .code == "not-bootstrapped")' <<<"$report" >/dev/null; }
+}
+
 (($# > 0)) || usage
 load_release
 load_volumes "$@"
@@ -43,13 +85,13 @@ done
 for pod in $unready $ready; do
   unready=${unready#" $pod"}
   old_uid=$(volume_uid "$pod")
-  if contains "$held" "$pod"; then are_healthy=are_serving_without_held; else are_healthy=are_serving; fi
   wait_for "all replicas other than $pod$unready to be healthy" \
-    "$are_healthy" "$(pods_except "$pod" "$unready" "$held")" strict
+    can_delete_volume "$pod" "$(pods_except "$pod" "$unready" "$held")"
+  require_correct_path "$pod"
   log "Deleting the volume of $pod"
   kubectl delete "pvc/data-$pod" "pod/$pod" --ignore-not-found --wait=false >/dev/null
   wait_for "a new volume for $pod" is_volume_deleted "$pod" "$old_uid"
   release_pod "$pod"
-  wait_for "$pod to catch up" are_serving_without_held "$(pods_except "$unready" "$held")"
+  if contains "$pods" "$pod"; then wait_for "$pod to catch up" rejoin "$pod"; fi
 done
 log 'Done'

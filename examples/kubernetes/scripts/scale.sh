@@ -91,6 +91,7 @@ require_no_unfinished_procedure
 ((replicas >= 3)) || fail "the StatefulSet has only $replicas pods: first run" \
   "\"kubectl -n $NAMESPACE scale statefulset $RELEASE --replicas $(applied replicas)\""
 abandoned="$RELEASE-3 $RELEASE-4" # switch_pods need not wait for these to be scheduled.
+advice='If a replica has lost its volume, run replace-volume.sh first.'
 if ((count == 5)); then scale_up "$@"; else scale_down "$@"; fi
 set_control scalingTo= maintenance=
 log "Done. If you keep a values file, make sure that it has \"replicas: $count\"."

@@ -125,7 +125,7 @@ securityContext: {{ toJson .Values.containerSecurityContext }}
 - { name: PEERS, value: {{ include "quorate.peers" . | quote }} }
 - { name: TLS_SERVER_NAME, value: {{ .Values.tls.serverName | quote }} }
 {{- range .Values.env }}
-  {{- if has .name (list "BOOTSTRAP" "CLUSTER" "DATA_DIR" "MAINTENANCE" "PEERS" "POD_IP" "POD_NAME" "ROLE" "TLS_SERVER_NAME") }}
+  {{- if has .name (list "CLUSTER" "DATA_DIR" "MAINTENANCE" "PEERS" "POD_IP" "POD_NAME" "ROLE" "TLS_SERVER_NAME") }}
     {{- fail (printf "env must not contain %s, because the chart sets it" .name) }}
   {{- end }}
 - {{ toJson . }}

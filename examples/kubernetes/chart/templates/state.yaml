@@ -9,7 +9,7 @@
 {{- end }}
 {{- $expected := $control.scalingTo | default $applied.replicas | default $replicas }}
 {{- /* Until the cluster has formed, the count may be corrected, such as for a lack of nodes. */}}
-{{- if and (ne $replicas $expected) (not (has $control.bootstrap (list "pending" "true"))) }}
+{{- if and (ne $replicas $expected) (ne (toString $control.bootstrap) "pending") }}
   {{- fail (printf "the cluster must have %s replicas, but these values specify %s: correct the values, or run \"scripts/scale.sh %s\"" $expected $replicas $replicas) }}
 {{- end }}
 

@@ -58,9 +58,6 @@ spec:
             - { name: ROLE, value: replica }
             - { name: DATA_DIR, value: /data/replica }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            # Resolved whenever a container starts, so no pod spec retains the initial "true".
-            - name: BOOTSTRAP
-              valueFrom: { configMapKeyRef: { name: {{ include "quorate.fullname" . }}-control, key: bootstrap, optional: true } }
           volumeMounts:
             {{- include "quorate.volumeMounts" . | nindent 12 }}
             - { name: data, mountPath: /data }

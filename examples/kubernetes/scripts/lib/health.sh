@@ -27,7 +27,7 @@ are_volumes_kept() {
   kubectl get pvc -l "$REPLICA_LABELS" -o json | check '
     [input.items[].metadata | select(.deletionTimestamp).name] | select(length > 0)
     | "stopping a pod would complete the deletion of \(join(", ")): run backup.sh now, " +
-      "then delete those pods one at a time"'
+      "then, for one of those pods at a time, delete the pod and run replace-volume.sh on it"'
 }
 
 # are_ready PODS: a replica still looks healthy while its pod or volume is being deleted.

@@ -166,7 +166,7 @@ use recover.sh with another survivor, or restore.sh.'
 host() { echo "${tools_pods[${1##*-}]:-$1}"; }
 
 # on_volume POD SCRIPT
-on_volume() { kubectl exec "$(host "$1")" -c maintenance -- sh -ec "$2"; }
+on_volume() { kubectl exec "$(host "$1")" -c "$container" -- sh -ec "$2"; }
 
 # last_entry POD: prints "TERM INDEX" from the log or newest snapshot, or nothing without data.
 last_entry() {
@@ -213,7 +213,7 @@ hold() {
 # begin_rewriting SURVIVOR: SURVIVOR is empty for a restore. From now on, the cluster has existed.
 begin_rewriting() {
   aside=/data/aside/$(date -u +%Y%m%dT%H%M%SZ)
-  set_control phase=rewriting "aside=$aside" "survivor=$1" bootstrap=false
+  set_control phase=rewriting "aside=$aside" "survivor=$1" bootstrap=finished
 }
 
 # schedule_recovery POD: at its next start, that replica becomes the only member of a new cluster.

@@ -48,7 +48,7 @@ load_procedure() {
 require_no_unfinished_procedure() {
   local bootstrap abandoned
   bootstrap=$(control bootstrap)
-  [[ ! $bootstrap =~ pending|true ]] || fail 'bootstrapping is unfinished: run bootstrap.sh'
+  [[ $bootstrap != pending ]] || fail 'bootstrapping is unfinished: run bootstrap.sh'
   load_procedure
   [[ $phase != starting ]] || fail "\"$procedure\" is unfinished: run it again"
   [[ ${phase:-finished} == finished ]] ||
