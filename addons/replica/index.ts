@@ -8,6 +8,7 @@
  *
  * @example
  * ```ts
+ * import { mkdtemp } from 'node:fs/promises';
  * import { startReplica } from 'quorate/replica';
  *
  * let total = 0;
@@ -15,7 +16,7 @@
  *   cluster: 'total',
  *   id: 'a',
  *   peers: { a: '127.0.0.1:7402' },
- *   data: 'data/total',
+ *   data: await mkdtemp('demo-'),
  *   machine: {
  *     apply: (amount: number) => (total += amount),
  *     snapshot: () => [total],
@@ -24,6 +25,7 @@
  *     },
  *   },
  * });
+ * await replica.init(); // for this temporary data only: never at a server's startup
  * console.log(await replica.apply(42));
  * await replica.close();
  * ```

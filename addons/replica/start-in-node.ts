@@ -86,11 +86,13 @@ const node: Platform = {
  *
  * @example
  * ```ts
+ * import { mkdtemp } from 'node:fs/promises';
  * import { replicatedMap, startReplica } from 'quorate/replica';
  *
  * const settings = replicatedMap<string, number>();
  * const options = { cluster: 'settings', id: 'a', peers: { a: '127.0.0.1:7401' } }; // one replica
- * const replica = await startReplica({ ...options, data: 'replica-a', machine: settings });
+ * const replica = await startReplica({ ...options, data: await mkdtemp('demo-'), machine: settings });
+ * await replica.init(); // for this temporary data only: never at a server's startup
  * await replica.apply({ set: ['limit', 10] });
  * console.log(settings.get('limit'));
  * await replica.close();

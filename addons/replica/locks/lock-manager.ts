@@ -52,11 +52,13 @@ export interface LockManager {
    *
    * @example
    * ```ts
+   * import { mkdtemp } from 'node:fs/promises';
    * import { replicatedMap, startReplica } from 'quorate/replica';
    *
    * const counts = replicatedMap<string, number>();
    * const place = { cluster: 'invoices', id: 'a', peers: { a: '127.0.0.1:7411' } };
-   * const replica = await startReplica({ ...place, data: 'locks', machine: counts });
+   * const replica = await startReplica({ ...place, data: await mkdtemp('demo-'), machine: counts });
+   * await replica.init(); // for this temporary data only: never at a server's startup
    * const nextInvoice = () =>
    *   replica.locks.request('invoices', async (lock) => {
    *     const number = (counts.get('invoices') ?? 0) + 1;

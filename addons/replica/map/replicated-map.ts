@@ -173,11 +173,13 @@ export class ReplicatedMap<K extends MapKey, V> {
  * @experimental
  * @example
  * ```ts
+ * import { mkdtemp } from 'node:fs/promises';
  * import { replicatedMap, startReplica } from 'quorate/replica';
  *
  * const names = replicatedMap<string, number>();
  * const place = { cluster: 'names', id: 'a', peers: { a: '127.0.0.1:7431' } };
- * const replica = await startReplica({ ...place, data: 'data/names', machine: names });
+ * const replica = await startReplica({ ...place, data: await mkdtemp('demo-'), machine: names });
+ * await replica.init(); // for this temporary data only: never at a server's startup
  * const { ok } = await replica.apply({
  *   checks: [{ key: 'anna', revision: 0 }],
  *   changes: [{ set: ['anna', 7] }],

@@ -23,11 +23,14 @@ import { DurableMapMachine } from './durable-map-machine.ts';
  *
  * @example
  * ```ts
+ * import { mkdtemp } from 'node:fs/promises';
  * import { durableMap, startReplica } from 'quorate/replica';
  *
- * const cities = durableMap<string, number>('data/cities/map');
+ * const data = await mkdtemp('demo-');
+ * const cities = durableMap<string, number>(`${data}/map`);
  * const place = { cluster: 'cities', id: 'a', peers: { a: '127.0.0.1:7439' } };
- * const replica = await startReplica({ ...place, data: 'data/cities', machine: cities });
+ * const replica = await startReplica({ ...place, data, machine: cities });
+ * await replica.init(); // for this temporary data only: never at a server's startup
  * await replica.apply({ set: ['Oslo', 717_710] });
  * console.log(cities.get('Oslo'), cities.size);
  * await replica.close();
