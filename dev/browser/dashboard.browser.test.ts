@@ -36,6 +36,7 @@ async function startCluster() {
     return { id, address, replica };
   });
   const servers = await Promise.all(starts);
+  await servers[0]?.replica.init();
   await waitFor('ready replicas', async () => servers.every(({ replica }) => replica.ready));
   return servers;
 }

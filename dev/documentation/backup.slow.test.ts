@@ -25,8 +25,8 @@ const peers = { a: '127.0.0.1:7431', b: '127.0.0.1:7432', c: '127.0.0.1:7433' };
 const all = await Promise.all(Object.keys(peers).map(async (id) => {
   const machine = replicatedMap();
   const data = directory + '/' + id;
-  const bootstrap = script !== undefined;
-  const replica = await startReplica({ cluster: 'settings', id, peers, bootstrap, data, machine });
+  const replica = await startReplica({ cluster: 'settings', id, peers, data, machine });
+  if (script !== undefined && id === 'a') await replica.init(60_000);
   await replica.sync(60_000);
   return { replica, machine };
 }));

@@ -55,7 +55,6 @@ export type StatusOverrides = Partial<Record<string, Partial<NodeStatus> | Statu
 export const REPLICA = {
   callError: null,
   expectedVoters: 0,
-  bootstrap: true,
   peers: [],
   workers: 0,
   machines: [{ name: '', supported: 1, activeVersion: 1 }],

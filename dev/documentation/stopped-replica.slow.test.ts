@@ -62,7 +62,6 @@ const deployed: Service = async (port, directory) => {
     POD_NAME: 'a',
     PEERS: JSON.stringify({ a: `127.0.0.1:${port}` }),
     DATA_DIR: join(directory, 'data'),
-    BOOTSTRAP: 'true',
   };
   const program = readText('examples/kubernetes/server.mjs')
     .replace('process.env', JSON.stringify(env))
@@ -88,7 +87,7 @@ const SERVICES: Record<string, Service> = {
   'examples/kv/main.ts': async (port, directory) => {
     const where = ['--raft', `127.0.0.1:${port}`, '--http', await freeAddress()];
     return {
-      args: ['dist/examples/kv/main.js', '--id=a', '--bootstrap', `--data=${directory}`, ...where],
+      args: ['dist/examples/kv/main.js', '--id=a', `--data=${directory}`, ...where],
     };
   },
 };
@@ -118,18 +117,13 @@ it.each(Object.keys(SERVICES))('exits with code 1 when the replica stops in %s',
     const [, cluster = ''] = /got \w+ of cluster "(.+?)"/.exec(String(rejection)) ?? [];
     return { cluster, clusterID: Object(await call(RequestKind.Hello, cluster)).clusterID };
   });
+  expect(clusterID, 'a server must not create a cluster at startup').toBe('');
   // The replica stops as if it had been removed, possibly before it responds.
   await call(RequestKind.Leave, cluster, clusterID).catch(() => {});
   const code = await program.exited;
   const err = program.log;
   expect([code, err]).toEqual([1, expect.stringContaining('stopping this replica')]);
   expect(err).not.toMatch(/^Node\.js v/m);
-});
-
-it('does not bootstrap by default in docs/guides/discovery.md', async () => {
-  const { program } = await start(SERVICES['docs/guides/discovery.md']);
-  await program.waitForOutput('waiting for other replicas');
-  expect(program.log).toContain('bootstrap is false');
 });
 
 describe('the HTTP server in docs/getting-started/quickstart.md', () => {

@@ -2,6 +2,8 @@
  * A shared shopping list, replicated to three servers and to every browser that opens it.
  *
  * Usage: `npm run build && node dist/examples/browser/main.js [HTTP_PORT] [DATA_DIRECTORY]`
+ *
+ * README.md explains how to create the cluster.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFile } from 'node:fs/promises';

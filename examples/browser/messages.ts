@@ -11,6 +11,8 @@ export type WorkerRequest =
 export interface View {
   /** This browser's copy of the list. */
   readonly items: readonly (readonly [key: string, item: Item])[];
+  /** False until the browser has joined a cluster for the first time. */
+  readonly hasJoined: boolean;
   /** False until the browser has caught up on the writes made before it started. */
   readonly isReady: boolean;
   /** The leader's ID, or an empty string if the leader is unknown. */

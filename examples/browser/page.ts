@@ -1,6 +1,6 @@
 import type { Item } from './list.ts';
 import type { View, WorkerEvent, WorkerRequest } from './messages.ts';
-import { SERVERS } from './ports.ts';
+import { replicaPort, SERVERS } from './ports.ts';
 
 const MAX_LINES = 100;
 
@@ -50,7 +50,7 @@ function renderServer(server: string, { leader, connected }: View): HTMLLIElemen
   const role = isConnected ? (leader === server ? 'leads' : 'follows') : 'gone';
   const labels = {
     leads: 'Leader: orders all writes',
-    follows: 'Follower: has a copy and can become leader',
+    follows: 'Running, but not the leader',
     gone: 'Unreachable',
   };
   const button = make('button', { className: 'quiet' }, isConnected ? 'Stop' : 'Start');
@@ -62,8 +62,12 @@ function renderServer(server: string, { leader, connected }: View): HTMLLIElemen
   return line;
 }
 
-function statusText({ isReady, leader, connected, items: list }: View): string {
+function statusText({ hasJoined, isReady, leader, connected, items: list }: View): string {
   if (connected.length === 0) return `No server can be reached. Showing this browser's local copy.`;
+  if (!hasJoined) {
+    const init = `npx --no-install quorate init 127.0.0.1:${replicaPort('a', Number(location.port))}`;
+    return `Looking for the cluster. If you have never created it, run: ${init}`;
+  }
   if (leader === '') return 'Electing a new leader. Writes will resume after the election.';
   if (!isReady) return 'Catching up…';
   return `Up to date: ${list.length} items. Everyone sees your changes.`;

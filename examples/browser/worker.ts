@@ -22,7 +22,8 @@ const logEvent = (text: string): void => post({ kind: 'line', text });
 
 function postView(): void {
   const { ready = false, leader = '' } = replica?.status() ?? {};
-  const view = { items: [...list], isReady: ready, leader, connected: [...connected] };
+  const hasJoined = Boolean(replica?.raft);
+  const view = { items: [...list], hasJoined, isReady: ready, leader, connected: [...connected] };
   post({ kind: 'view', view });
 }
 

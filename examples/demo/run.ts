@@ -69,6 +69,11 @@ export async function runCLI(...args: string[]): Promise<void> {
   await promisify(execFile)(process.execPath, [CLI, ...args, '--yes']);
 }
 
+/** Creates a cluster from running replicas whose data directories are new. */
+export async function initReplicas(address: string): Promise<void> {
+  await promisify(execFile)(process.execPath, [CLI, 'init', address]);
+}
+
 /**
  * Has a server take a snapshot. A snapshot worker runs at a low priority, so on a busy machine it
  * can outlast the CLI's default timeout. A retry would only queue another snapshot.

@@ -129,10 +129,15 @@ export abstract class Servers {
   }
 
   /** Waits until a request for `path` succeeds. Throws if the server exits first. */
-  protected async waitFor(name: Name, path: string): Promise<void> {
+  protected waitFor(name: Name, path: string): Promise<void> {
+    return this.waitUntil(name, () => this.request(name, path));
+  }
+
+  /** Retries `attempt` until it succeeds. Throws if the server exits first. */
+  protected async waitUntil(name: Name, attempt: () => Promise<unknown>): Promise<void> {
     const child = this.#processes.get(name);
     if (child === undefined) throw new Error(`${name} was never started`);
-    await retry(async () => hasExited(child) || (await this.request(name, path)));
+    await retry(async () => hasExited(child) || (await attempt()));
     if (hasExited(child)) throw new Error(`${name} failed to start:\n${this.log(name)}`);
   }
 

@@ -22,6 +22,7 @@ beforeAll(async () => {
   const peers = { a: await freeAddress() };
   const settings = { cluster: 'kv', id: 'a', peers, data, machine: records, logger: silentLogger };
   const replica = await startReplica(settings);
+  await replica.init();
   app = storeApp(replica, records);
   stop = async () => {
     await app.close();
@@ -69,6 +70,7 @@ describe('the key-value store', () => {
     const peers = { a: await freeAddress() };
     const settings = { cluster: 'kv', id: 'a', peers, data, machine, logger: silentLogger };
     const replica = await startReplica(settings);
+    await replica.init();
     await replica.close();
     await rm(data, { recursive: true });
     const errors: Error[] = [];

@@ -1,10 +1,19 @@
+import { initReplicas } from '../demo/run.ts';
 import { type Entry, NAMES, type Name, retry, Servers } from '../demo/servers.ts';
 
 /** Runs server.ts as three processes. */
 export class ReplicaServers extends Servers {
+  /** Starts all servers on new data directories, creates the cluster, and waits until it is ready. */
+  async create(): Promise<void> {
+    for (const name of NAMES) this.#launch(name);
+    // Any response shows that a server is running. None is ready before the cluster exists.
+    for (const name of NAMES) await this.waitUntil(name, () => fetch(`${this.url(name)}/status`));
+    await initReplicas(this.address('node1'));
+    for (const name of NAMES) await this.waitFor(name, '/status');
+  }
+
   async start(name: Name): Promise<void> {
-    const program = new URL('./server.js', import.meta.url);
-    this.fork(name, program, [name, String(this.port), this.directory]);
+    this.#launch(name);
     await this.waitFor(name, '/status');
   }
 
@@ -25,5 +34,10 @@ export class ReplicaServers extends Servers {
 
   async records(name: Name): Promise<ReadonlyMap<string, unknown>> {
     return new Map(Object.entries(JSON.parse(await retry(() => this.request(name, '/kv')))));
+  }
+
+  #launch(name: Name): void {
+    const program = new URL('./server.js', import.meta.url);
+    this.fork(name, program, [name, String(this.port), this.directory]);
   }
 }

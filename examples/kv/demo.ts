@@ -15,10 +15,10 @@ import { ReplicaServers } from './demo-servers.ts';
 /** Records per request. */
 const BATCH_SIZE = 100;
 
-async function start(servers: Servers): Promise<void> {
+async function start(servers: ReplicaServers): Promise<void> {
   printLine('Starting a key-value store on node1, node2 and node3, each in its own process');
   const startMs = performance.now();
-  await Promise.all(NAMES.map((name) => servers.start(name)));
+  await servers.create();
   const leader = await servers.leader('node1');
   printLine(`  ready after ${secondsSince(startMs)} s; ${leader} is the leader`);
 }
@@ -42,7 +42,7 @@ async function killLeader(servers: Servers, load: Load): Promise<void> {
   printLine(`  ${victim} caught up in ${secondsSince(startMs)} s`);
 }
 
-async function steps(servers: Servers): Promise<void> {
+async function steps(servers: ReplicaServers): Promise<void> {
   const records = readCities();
   await start(servers);
   printLine(

@@ -2,14 +2,15 @@
  * The key-value store with configurable addresses and gossip-based discovery:
  *
  *     node dist/examples/kv/main.js --id NAME --raft HOST:PORT --http HOST:PORT --data DIRECTORY \
- *       --gossip IP:PORT --join IP:PORT --expect 3 [--bootstrap]
+ *       --gossip IP:PORT --join IP:PORT --expect 3
  *
- * Set --join to any other server's --gossip address. Pass --expect 3 to the first three servers
- * only. For a single-server cluster, omit --gossip, --join and --expect. Across machines, set the
+ * Set --join to any other server's --gossip address, and --expect to the full number of voters.
+ * For a single-server cluster, omit --gossip, --join and --expect. Across machines, set the
  * same GOSSIP_KEY everywhere; generate it with `openssl rand -base64 32`.
  *
- * Pass --bootstrap to the first servers only when you create the cluster. Without it, servers that
- * have lost their data wait instead of creating an empty cluster.
+ * After the first start, create the cluster through one server's --raft address:
+ * `npx --no-install quorate init HOST:PORT`. Unless that is a loopback address, set the same
+ * QUORATE_ADMIN_TOKEN for the servers and the CLI.
  */
 import { parseArgs } from 'node:util';
 import { replicatedMap, startReplica } from 'quorate/replica';
@@ -23,12 +24,11 @@ const { values } = parseArgs({
     http: text,
     data: text,
     gossip: text,
-    bootstrap: { type: 'boolean', default: false },
     join: { type: 'string', multiple: true, default: [] },
     expect: { type: 'string', default: '0' },
   },
 });
-const { id, raft, http, data, gossip, bootstrap, join, expect } = values;
+const { id, raft, http, data, gossip, join, expect } = values;
 if ([id, raft, http, data].includes('')) {
   console.error('expected --id, --raft, --http and --data');
   process.exit(2);
@@ -47,7 +47,6 @@ const replica = await startReplica({
   id,
   cluster: 'kv',
   ...members,
-  bootstrap,
   data,
   machine: records,
 });

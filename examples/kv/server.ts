@@ -2,6 +2,8 @@
  * A key-value store replicated across three local servers.
  *
  * Usage: `node dist/examples/kv/server.js node1|node2|node3 [BASE_PORT] [DATA_DIRECTORY]`
+ *
+ * After the first start, create the cluster: `npx --no-install quorate init 127.0.0.1:7001`
  */
 import { join } from 'node:path';
 import { replicatedMap, startReplica } from 'quorate/replica';

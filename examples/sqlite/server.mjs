@@ -1,5 +1,5 @@
 /**
- * One database replica. Servers a, b and c bootstrap the cluster, and d joins it.
+ * One database replica. Servers a, b and c are the initial voters, and d joins them.
  *
  * Usage: `node server.mjs a|b|c|d [BASE_PORT] [DATA_DIRECTORY]`
  */
@@ -38,7 +38,7 @@ const routes = {
     return machine.query(...query);
   },
   '/checkpoint': () => replica.raft.snapshot().then(() => 'done'),
-  '/status': () => ({ ...replica.status(), stats: replica.raft.stats() }),
+  '/status': () => ({ ...replica.status(), stats: replica.raft?.stats() }),
 };
 
 /** Serializes bigints as strings, because many clients round large JSON numbers. */

@@ -39,6 +39,7 @@ export async function bootstrap(): Promise<void> {
   });
   page = await startMember('page', ports.get('page') ?? new Map());
   await Promise.all(started);
+  await page.init();
 }
 
 /** Writes through every member: the main thread, then each Web Worker. */
