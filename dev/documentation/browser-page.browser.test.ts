@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { BROWSER, newProfile } from '../browser/profile.ts';
 import { readText } from '../lint/source-tree.ts';
+import { initCluster } from '../processes/cluster/http-service.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
 import { ROOT } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
@@ -26,6 +27,7 @@ it(`runs the server and browser examples from ${PAGE} in ${BROWSER}`, async () =
   const cwd = await mkdtemp(join(tmpdir(), 'quorate-browser-'));
   const child = fork(join(ROOT, folder, 'server.js'), { cwd, stdio: 'ignore' });
   try {
+    await initCluster(/quorate init ([\d.:]+)/.exec(text)?.[1] ?? '');
     await using profile = await newProfile();
     const tab = await profile.openTab(`${folder}/page.ts`);
     const loading = tab.page.evaluate(`import('/${folder}/page.js').then(() => null)`);

@@ -117,7 +117,6 @@ it.each(Object.keys(SERVICES))('exits with code 1 when the replica stops in %s',
     const [, cluster = ''] = /got \w+ of cluster "(.+?)"/.exec(String(rejection)) ?? [];
     return { cluster, clusterID: Object(await call(RequestKind.Hello, cluster)).clusterID };
   });
-  expect(clusterID, 'a server must not create a cluster at startup').toBe('');
   // The replica stops as if it had been removed, possibly before it responds.
   await call(RequestKind.Leave, cluster, clusterID).catch(() => {});
   const code = await program.exited;

@@ -2,6 +2,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { quorate } from '../fixtures/admin/admin-cluster.ts';
+import { initCluster } from '../processes/cluster/http-service.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
 import { killChildren, startProgram } from '../processes/cluster/program.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
@@ -31,6 +32,7 @@ it('runs the docs/guides/diskless-workers.md job on one of four diskless workers
   const [replica = '', worker = ''] = readCodeBlocks('docs/guides/diskless-workers.md', 'js');
   const script = await save('replica.mjs', replica);
   for (const id of ['a', 'b', 'c']) startProgram(script, [id]);
+  await initCluster(addresses[0] ?? '');
   const primary = startProgram(await save('primary.mjs', PRIMARY), [
     await save('worker.mjs', worker),
   ]);

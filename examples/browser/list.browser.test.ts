@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { BROWSER, newProfile, type Profile } from '../../dev/browser/profile.ts';
+import { initCluster } from '../../dev/processes/cluster/http-service.ts';
 import { ROOT } from '../../dev/root.ts';
 
 /** The web server's port. The replicas use the next 13. */
@@ -56,6 +57,8 @@ it(`replicates, edits and persists the shopping list in the browser: ${BROWSER}`
     await using otherProfile = await newProfile();
     const list = await openList(profile, url);
     const other = await openList(otherProfile, url);
+    await list.until(`quorate init 127.0.0.1:${port + 1}`, '#state');
+    await initCluster(`127.0.0.1:${port + 1}`);
     await list.until('Up to date');
     await list.add('Bread');
     await other.until('Bread', '#items');

@@ -7,6 +7,7 @@ import { parseCurl } from '../../dev/documentation/curl.ts';
 import { readCodeBlocks } from '../../dev/documentation/page-service.ts';
 import {
   example,
+  initCluster,
   requestHTTP,
   startService,
   urlOf,
@@ -81,21 +82,23 @@ describe('examples/kv', () => {
 describe('examples/kv/main.js', () => {
   const script = 'dist/examples/kv/main.js';
 
-  it('bootstraps from one gossip seed, only with --bootstrap, and adds a fourth server', async () => {
+  it('forms a cluster from one gossip seed, only with init, and adds a fourth server', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-kv-'));
     const gossip = await freeAddress();
     const start = async (id: string, ...how: string[]) => {
       const http = await freeAddress();
-      const where = ['--raft', await freeAddress(), '--http', http, '--data', join(directory, id)];
+      const raft = await freeAddress();
+      const where = ['--raft', raft, '--http', http, '--data', join(directory, id)];
       const program = startProgram(script, ['--id', id, ...where, ...how]);
       await program.waitForOutput(`${id} listening on http://${http}`);
-      return { program, url: `http://${http}/kv/k` };
+      return { program, raft, url: `http://${http}/kv/k` };
     };
     const joinArgs = async () => ['--gossip', await freeAddress(), '--join', gossip];
     try {
-      const a = await start('a', '--gossip', gossip, '--expect', '3', '--bootstrap');
-      const b = await start('b', ...(await joinArgs()), '--expect', '3', '--bootstrap');
-      const c = await start('c', ...(await joinArgs()), '--expect', '3', '--bootstrap');
+      const a = await start('a', '--gossip', gossip, '--expect', '3');
+      const b = await start('b', ...(await joinArgs()), '--expect', '3');
+      const c = await start('c', ...(await joinArgs()), '--expect', '3');
+      await initCluster(a.raft);
       expect((await fetch(b.url, { method: 'PUT', body: 'x' })).status).toBe(200);
       const d = await start('d', ...(await joinArgs()));
       await d.program.waitForOutput('this replica is ready');
@@ -109,7 +112,7 @@ describe('examples/kv/main.js', () => {
       const e = await start('e', '--gossip', gossip, '--expect', '3');
       const f = await start('f', ...(await joinArgs()), '--expect', '3');
       const g = await start('g', ...(await joinArgs()), '--expect', '3');
-      for (const { program } of [e, f, g]) await program.waitForOutput('bootstrap is false');
+      for (const { program } of [e, f, g]) await program.waitForOutput('found no cluster');
     } finally {
       await killChildren();
       await rm(directory, { recursive: true });
@@ -118,7 +121,7 @@ describe('examples/kv/main.js', () => {
 
   it('rejects --join without --gossip instead of creating a single-server cluster', async () => {
     const required = ['--id=a', '--raft=unused', '--http=unused', '--data=unused'];
-    const { code, err } = await runProgram(script, [...required, '--join=unused', '--bootstrap']);
+    const { code, err } = await runProgram(script, [...required, '--join=unused']);
     expect([code, err]).toEqual([2, expect.stringContaining('require --gossip')]);
   });
 

@@ -2,6 +2,7 @@
 import process from 'node:process';
 import { findPorts } from '../../../examples/demo/servers.ts';
 import { ProcessCluster } from './process-cluster.ts';
+import { runProgram } from './program.ts';
 import { waitFor } from './wait.ts';
 
 /** HTTP ports are 1000 higher. `fetch` blocks some ports, but none from 4200 to 5059. */
@@ -28,7 +29,19 @@ export function example(script: string, ...more: readonly string[]): ArgsBuilder
   return ({ name, port, directory }) => [`dist/${script}`, name, String(port), directory, ...more];
 }
 
-/** Starts three servers. */
+/** Runs `quorate init` until it succeeds, because the replicas may still be starting. */
+export async function initCluster(address: string): Promise<void> {
+  await waitFor('init to succeed', async () => {
+    const { code, out, err } = await runProgram('dist/bundle/addons/cli/main.js', [
+      'init',
+      address,
+    ]);
+    if (code !== 0) throw new Error(out + err);
+    return true;
+  });
+}
+
+/** Starts three replicas, and creates their cluster. */
 export async function startService(
   buildArgs: ArgsBuilder,
   names: readonly string[] = ['a', 'b', 'c'],
@@ -43,6 +56,10 @@ export async function startService(
     await cluster.add({ id: name, kind: 'ts', script }, `127.0.0.1:${port + at}`);
     await cluster.start(name);
   }
+  await initCluster(`127.0.0.1:${port}`).catch(async (error) => {
+    await cluster.close();
+    throw error;
+  });
   return cluster;
 }
 
