@@ -34,7 +34,7 @@ function discovering(ids: readonly string[]): Replicas {
     replica.discover = () => {
       const { address, process } = replica;
       if (process === null) throw new Error(`expected ${name} to run`);
-      const tags = initialTags(address, IDS.length);
+      const tags = initialTags(address);
       const options = { name, address, process, tags, seeds: ['replicas'] };
       const { gossip } = openMember(sockets, { ...options, random: seededRandom(position) });
       return new GossipDiscovery(gossip, tags, IDS.length);

@@ -64,8 +64,9 @@ const node: Platform = {
 
 /**
  * Starts one replica of your state machine. Run at least three, in separate processes, for fault
- * tolerance. On first start, the replicas bootstrap a cluster once all of them are reachable. On
- * later starts, each resumes from its stored data, or resyncs from the others if it lost its disk.
+ * tolerance. New replicas wait until you create their cluster with `quorate init` or
+ * {@link Replica.init}. On later starts, each resumes from its stored data. A voter that starts
+ * without its data waits until you correct the path or remove the member.
  * Startup fails on corrupt data; see {@link needsReset}.
  *
  * With `voter: false`, `join` and no `data`, the replica is a diskless worker: it keeps its data in

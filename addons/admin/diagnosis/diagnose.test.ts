@@ -143,21 +143,6 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     'AT RISK too-few-voters:',
     { b: { replica: { ...REPLICA, expectedVoters: 4 } } },
   ],
-  'options that let a minority bootstrap': [
-    {},
-    'AT RISK minority-can-bootstrap:b',
-    { b: { replica: { ...REPLICA, expectedVoters: 1 } } },
-  ],
-  'options that let only a majority bootstrap': [
-    {},
-    'HEALTHY',
-    { b: { replica: { ...REPLICA, expectedVoters: 2 } } },
-  ],
-  'a short peers list with bootstrap: false': [
-    {},
-    'HEALTHY',
-    { b: { replica: { ...REPLICA, expectedVoters: 1, bootstrap: false } } },
-  ],
   'a disk that will be full in 30 minutes': [
     {},
     'AT RISK disk-low:b',
@@ -393,8 +378,10 @@ it('leaves the steps of a recovery to the runbook', () => {
   expect(advice).not.toMatch(/stop [bc]|new ID|quorate (recover|reset)/);
 });
 
-it('advises waiting for an empty replica, but a new ID for an empty Raft node', () => {
-  expect(adviceOf({ c: NO_DATA })).toMatch(/^wait: it joins automatically/);
+it('advises checking the path of an empty replica, but a new ID for an empty Raft node', () => {
+  expect(adviceOf({ c: NO_DATA })).toMatch(
+    /^check the ID, data path and mount of c.*\nonly if its data is gone for good.*members remove/,
+  );
   const replace = /if c ever had data, stop it, and follow \S+#a-disk-is-lost\n.*new ID/;
   const changes = { all: RAFT_NODE, c: EMPTY_RAFT_NODE };
   expect(adviceOf(changes)).toMatch(replace);
@@ -417,7 +404,7 @@ it('does not advise a new ID for a replica', () => {
 
 it('suggests checking the network when a replica fails to join', () => {
   const two = { all: { members: MEMBERS.slice(0, 2) } };
-  expect(adviceOf({ c: NO_DATA })).toContain('check the network between c and a');
+  expect(adviceOf({ ...two, c: NO_DATA })).toContain('check the network between c and a');
   expect(adviceOf({ ...two, c: LEADERLESS })).toContain('check the network between c and a');
   const replica = { ...REPLICA, expectedVoters: 3, peers: MEMBERS };
   const { findings } = diagnoseCluster(

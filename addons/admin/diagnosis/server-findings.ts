@@ -98,6 +98,18 @@ function joinAdvice(leader: ServerView, { id }: ServerView): Step {
   );
 }
 
+/** The leader refuses a replica that has a voter's ID but no data. */
+function emptyVoter({ leader }: ClusterView, id: string): Problem {
+  const check = `check the ID, data path and mount of ${id}, and restart it with its data`;
+  const advice = [step(check, ['start-with-data'], [id])];
+  if (leader !== null) {
+    const remove = cliInvocation('members', 'remove', leader.address, id);
+    const text = `only if its data is gone for good, run ${remove}. It then joins again`;
+    advice.push(step(`${text}: see ${RUNBOOKS.lostDisk}`, ['remove'], [id]));
+  }
+  return { code: 'server-empty', cause: `${id} is a voter, but has no data.`, advice };
+}
+
 function emptyServer(cluster: ClusterView, server: ServerView): Problem {
   const { id, status, follower } = server;
   const cause = `${id} is running, but its data directory is empty.`;
@@ -109,6 +121,7 @@ function emptyServer(cluster: ClusterView, server: ServerView): Problem {
     ];
     return { code: 'server-empty', cause, advice };
   }
+  if (server.isVoter && cluster.reference?.hasData) return emptyVoter(cluster, id);
   // Without a leader, the cluster-level finding carries the advice.
   if (cluster.leader === null) return { code: 'server-empty', cause, advice: [] };
   const reason = follower?.failure ? failureText(follower.failure) : status?.waitingFor;

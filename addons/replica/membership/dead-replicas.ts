@@ -9,8 +9,15 @@ export interface RemovalPolicy {
   readonly minVoters: number;
 }
 
-/** A restart normally takes less than a minute, so it does not trigger a removal. */
-export const DEFAULT_REMOVAL: RemovalPolicy = { after: 60_000, minVoters: 3 };
+/**
+ * A restart normally takes less than a minute, so it does not trigger a removal. A voter stays
+ * until it has a replacement, because once removed, its ID could join on a wrong data path.
+ *
+ * @param expect the replica's `discover.expect`, or 0
+ */
+export function defaultRemoval(expect: number): RemovalPolicy {
+  return { after: 60_000, minVoters: Math.max(3, expect) };
+}
 
 /** A diskless worker never restarts under the same ID, and one that was only paused rejoins. */
 const DISKLESS_WORKER_TIMEOUT_MS = 10_000;
@@ -38,8 +45,8 @@ export function nextDowntime(
 }
 
 /**
- * Returns the dead voter to remove, if any. With the default `minVoters`, a dead voter in a
- * three-voter cluster stays until its replacement has joined.
+ * Returns the dead voter to remove, if any. With the default `minVoters`, a dead voter stays
+ * until its replacement has joined.
  *
  * @param downtimes the downtime of every voter
  */

@@ -11,18 +11,17 @@ type IdentifyResult = Introduction | Error;
 const peers = new Map(['a', 'b', 'c'].map((id) => [id, `${id}:1`]));
 const EMPTY: View = { node: null, gossip: null };
 const NODE: NodeView = { leader: '', clusterID: 'one', members: [], voters: [], isOpen: true };
-const BOOTSTRAP_EFFECT = { kind: 'start', origin: 'bootstrap' };
+const CREATE = { kind: 'start', origin: { clusterID: 'new', term: 0, index: 0 } };
 const GOSSIP_SETTINGS = { peers: new Map([['a', 'a:1']]), expect: 3 };
 const GOSSIP: GossipView = {
   others: new Map(Object.entries({ b: 'b:1', c: 'c:1' })),
-  initialVoters: new Map(Object.entries({ b: 3, c: 3 })),
   members: [],
   lastError: null,
 };
 
 function settingsOf(id: string, more: Partial<PhaseSettings> = {}): PhaseSettings {
   const names = { id, process: `${id}1` };
-  const options = { isVoter: true, peers, join: null, expect: null, bootstrap: true };
+  const options = { isVoter: true, peers, join: null, expect: null };
   return { ...names, ...options, hasData: false, ...more };
 }
 
@@ -52,50 +51,13 @@ function runRounds(
 }
 
 describe('an empty replica', () => {
-  it('bootstraps once the same processes are empty in two consecutive rounds', () => {
+  it('never creates a cluster on its own, and warns once with the init command', () => {
     const a = replica('a');
-    const round = (c: IdentifyResult) =>
-      step(a, { kind: 'identified', responses: responsesOf(introduction('b'), c) });
-    const again = introduction('c', { process: 'c2' });
-    const rounds = [
-      introduction('c'),
-      again,
-      new Error(''),
-      again,
-      member('c', { leaderAddress: '' }),
-      again,
-    ];
-    for (const c of rounds) expect(round(c)?.kind).toBe('pause');
-    expect(round(again)).toEqual(BOOTSTRAP_EFFECT);
-    expect(() => a.introduce(EMPTY)).toThrow('a has not read its data yet');
-  });
-
-  it('bootstraps only if it has the lowest ID', () => {
-    const b = replica('b');
-    const responses = new Map(
-      Object.entries({ 'a:1': introduction('a'), 'c:1': introduction('c') }),
-    );
-    for (const _ of [1, 2, 3])
-      expect(step(b, { kind: 'identified', responses })?.kind).toBe('pause');
-    expect(b.waitingFor).toBe('waiting for a to bootstrap the cluster');
-  });
-
-  it.each<[IdentifyResult, string | RegExp]>([
-    [new Error('timeout'), 'c is not responding: timeout'],
-    [
-      new Error('', { cause: Object.assign(new Error(''), { code: 'ENOTFOUND' }) }),
-      'publishNotReady',
-    ],
-    [
-      introduction('c', { peers: new Map([['c', 'c:1']]) }),
-      'c was started with different peers: c=c:1; this replica has a=',
-    ],
-    [introduction('b'), 'server ID mismatch at c:1: expected c, got b'],
-    [member('a', { id: 'x' }), 'server ID mismatch at c:1: expected c, got x'],
-  ])('waits and reports the reason if a peer is unreachable or misconfigured (%#)', (c, reason) => {
-    const a = replica('a');
-    expect(runRounds(a, introduction('b'), c)?.kind).toBe('pause');
-    expect(a.waitingFor).toMatch(reason);
+    const responses = responsesOf(introduction('b'), introduction('c'));
+    const rounds = [1, 2, 3].flatMap(() => a.step({ kind: 'identified', responses }, EMPTY));
+    const pause = { kind: 'pause' };
+    expect(rounds).toMatchObject([{ kind: 'log', level: 'warn' }, pause, pause, pause]);
+    expect(a.waitingFor).toMatch(/check the data path.*Only if it is new.*quorate init a:1$/);
   });
 
   it('joins through a peer only if gossip lists that ID at that address', () => {
@@ -109,9 +71,8 @@ describe('an empty replica', () => {
 
   it('reports the error for each discovered address', () => {
     const a = replica('a', GOSSIP_SETTINGS);
-    const gossip = { ...GOSSIP, initialVoters: new Map([['b', 3]]) };
-    runRounds(a, new Error('b:1 refused'), introduction('c'), { node: null, gossip });
-    expect(a.waitingFor).toMatch(/^2 of 3 replicas discovered.*b:1 refused/);
+    runRounds(a, new Error('b:1 refused'), introduction('c'), { node: null, gossip: GOSSIP });
+    expect(a.waitingFor).toMatch('found no cluster (b:1 refused)');
   });
 
   it("joins even if another replica has taken over an initial voter's address", () => {
@@ -146,30 +107,102 @@ describe('an empty replica', () => {
   });
 });
 
-describe.each([
-  { option: 'peers', settings: {}, view: EMPTY },
-  { option: 'discover.expect', settings: GOSSIP_SETTINGS, view: { node: null, gossip: GOSSIP } },
-])('bootstrap: false with $option', ({ settings, view }) => {
-  const start = (bootstrap: boolean) => replica('a', { ...settings, bootstrap });
-  const peer = (id: string, bootstrap: boolean) => ({ ...start(bootstrap).introduce(view), id });
+describe('init', () => {
+  const refused = (text: string) => ({
+    kind: 'endInit',
+    error: { code: 'ERR_CANT_BOOTSTRAP', message: expect.stringContaining(text) },
+  });
+  const withExpect = (id: string, expect = 3) => introduction(id, { expect });
 
-  it.each([true, false])('waits when its empty peers have bootstrap: %s', (bootstrap) => {
-    const a = start(false);
-    expect(runRounds(a, peer('b', bootstrap), peer('c', bootstrap), view)?.kind).toBe('pause');
-    expect(a.waitingFor).toMatch('bootstrap is false, so it waits for an existing cluster');
+  function initializing(id: string, more?: Partial<PhaseSettings>): Phases {
+    const phases = replica(id, more);
+    step(phases, { kind: 'init', clusterID: 'new' });
+    step(phases, { kind: 'round' });
+    return phases;
+  }
+
+  it('creates the cluster only from responses that were requested after the call', () => {
+    const a = replica('a');
+    step(a, { kind: 'init', clusterID: 'new' });
+    expect(runRounds(a, introduction('b'), introduction('c'))?.kind).toBe('identify');
+    expect(runRounds(a, introduction('b'), introduction('c'))).toEqual(CREATE);
+    expect(() => a.introduce(EMPTY)).toThrow('a has not read its data yet');
   });
 
-  it('prevents the other replicas from bootstrapping', () => {
-    const a = start(true);
-    expect(runRounds(a, peer('b', true), peer('c', false), view)?.kind).toBe('pause');
-    expect(a.waitingFor).toMatch('c has bootstrap: false');
-    expect(runRounds(a, peer('b', true), peer('c', true), view)).toEqual(BOOTSTRAP_EFFECT);
+  it('creates nothing after it is canceled', () => {
+    const a = initializing('a');
+    step(a, { kind: 'cancelInit' });
+    expect(runRounds(a, introduction('b'), introduction('c'))?.kind).toBe('pause');
   });
 
-  it('joins a cluster that is still bootstrapping', () => {
-    const b = member('b', { isOpen: false });
-    expect(runRounds(start(false), b, peer('c', false), view)?.kind).toBe('requestAdmission');
+  it.each<[IdentifyResult, string]>([
+    [new Error('timeout'), 'init is waiting for c (timeout)'],
+    [
+      new Error('', { cause: Object.assign(new Error(''), { code: 'ENOTFOUND' }) }),
+      'publishNotReady',
+    ],
+    [introduction('b'), 'server ID mismatch at c:1: expected c, got b'],
+    [member('a', { id: 'x' }), 'server ID mismatch at c:1: expected c, got x'],
+  ])('waits and reports the reason if a peer is unreachable or misconfigured (%#)', (c, reason) => {
+    const a = initializing('a');
+    expect(runRounds(a, introduction('b'), c)?.kind).toBe('pause');
+    expect(a.waitingFor).toMatch(reason);
   });
+
+  it('fails if a peer has a cluster, and goes on to join that one', () => {
+    const responses = responsesOf(member('b'), new Error(''));
+    expect(initializing('a').step({ kind: 'identified', responses }, EMPTY)).toMatchObject([
+      refused('b already belongs to one'),
+      { kind: 'requestAdmission' },
+    ]);
+  });
+
+  it('fails if an earlier request for admission succeeds', () => {
+    const admission = { clusterID: 'one', term: 2, index: 5 };
+    const effects = initializing('a').step({ kind: 'admitted', admission }, EMPTY);
+    expect(effects.at(-1)).toMatchObject(refused('a already belongs to one'));
+  });
+
+  it('lets only the lower ID proceed when two calls see each other', () => {
+    const [a, b, c] = [initializing('a'), initializing('b'), introduction('c')];
+    expect(runRounds(a, b.introduce(EMPTY), c)?.kind).toBe('pause');
+    const responses = new Map(Object.entries({ 'a:1': a.introduce(EMPTY), 'c:1': c }));
+    expect(step(b, { kind: 'identified', responses })).toMatchObject(refused('running on a'));
+    expect(runRounds(a, b.introduce(EMPTY), c)).toEqual(CREATE);
+  });
+
+  it.each([0, 5])('does not count a discovered replica whose expect is %i', (other) => {
+    const a = initializing('a', GOSSIP_SETTINGS);
+    const view = { node: null, gossip: GOSSIP };
+    expect(runRounds(a, withExpect('b'), withExpect('c', other), view)?.kind).toBe('pause');
+    expect(a.waitingFor).toMatch('3 replicas with the same discover.expect, but found only a, b');
+    expect(runRounds(a, withExpect('b'), withExpect('c'), view)).toEqual(CREATE);
+  });
+
+  it('waits for a surplus replica only if that one is reading its data', () => {
+    const a = initializing('a', GOSSIP_SETTINGS);
+    const round = (d: Error) => {
+      const responses = responsesOf(withExpect('b'), withExpect('c')).set('d:1', d);
+      return step(a, { kind: 'identified', responses }, { node: null, gossip: GOSSIP });
+    };
+    expect(round(new RaftError('ERR_NOT_STARTED', ''))?.kind).toBe('pause');
+    expect(round(new RaftError('ERR_DIAL', ''))).toEqual(CREATE);
+  });
+
+  it('fails, and is not suggested, while gossip remembers a member', () => {
+    const a = initializing('a', GOSSIP_SETTINGS);
+    const view = { node: null, gossip: { ...GOSSIP, members: [{ id: 'x', clusterID: 'old' }] } };
+    const effect = runRounds(a, withExpect('b'), withExpect('c'), view);
+    expect(effect).toMatchObject(refused('gossip remembers the members x'));
+    expect(a.waitingFor).not.toMatch('init');
+  });
+
+  it.each([{ join: [] }, { expect: 0 }, { expect: 3, isVoter: false }])(
+    'is rejected on a replica with %o',
+    (settings) => {
+      expect(() => replica('a', settings).assertCanInit()).toThrow('a can only join a cluster');
+    },
+  );
 });
 
 describe('a new cluster', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { Register } from '../../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../../dev/sim/replica/simulated-replicas.ts';
-import { DEFAULT_REMOVAL, findDeadVoter, nextDowntime } from './dead-replicas.ts';
+import { defaultRemoval, findDeadVoter, nextDowntime } from './dead-replicas.ts';
 import { PreferredLeader } from './preferred-leader.ts';
 import { replacedBy, unsafeGrowthError } from './voter-watch.ts';
 
@@ -129,10 +129,10 @@ describe('voter removal', () => {
     let downtime = nextDowntime(undefined, { ...round, elapsedMs: 60_000, responded: null });
     const found = [1, 2, 3].map(() => {
       downtime = nextDowntime(downtime, { ...round, responded: false });
-      return findDeadVoter(new Map([...'abcd'].map((id) => [id, downtime])), DEFAULT_REMOVAL);
+      return findDeadVoter(new Map([...'abcd'].map((id) => [id, downtime])), defaultRemoval(3));
     });
     expect(found).toEqual([undefined, undefined, 'a']);
-    expect(findDeadVoter(new Map([['a', downtime]]), DEFAULT_REMOVAL)).toBeUndefined();
+    expect(findDeadVoter(new Map([['a', downtime]]), defaultRemoval(3))).toBeUndefined();
   });
 });
 

@@ -216,7 +216,7 @@ describe('replica formats', () => {
     expect([...kinds], 'each kind was sent').toEqual(
       expect.arrayContaining(Object.values(RequestKind)),
     );
-    lines.push(`gossip tags: ${JSON.stringify(initialTags('a:1', 3))}`);
+    lines.push(`gossip tags: ${JSON.stringify(initialTags('a:1'))}`);
     await expectRecorded(expect, 'replica-protocol', own[0]?.sent[1], new Set(lines.toSorted()));
   });
 });
