@@ -1,9 +1,11 @@
 /** What an operator must do for replicas, in the background of a simulation. @module */
 
+import { CHANGE_MEMBERS } from '../../../addons/admin/requests/members.ts';
 import { codeOf } from '../../../raft/errors.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { startAdminCommand } from './admin-command.ts';
 import type { RunningReplica } from './running-replica.ts';
 
 const POLL_INTERVAL_MS = 50;
@@ -12,46 +14,31 @@ const CALL_TIMEOUT_MS = 2000;
 type Host = SimNode<RunningReplica>;
 type Replicas = SupervisedCluster<RunningReplica>;
 
-interface Task {
-  isDone(): boolean;
-  /** Picks the host for the next attempt, if there is one. */
-  pick(): Host | undefined;
-  attempt(running: RunningReplica): Promise<void>;
-}
-
-/** Makes one attempt at a time until the task is done. Faults may fail or interrupt any of them. */
-function retryInBackground({ world }: Replicas, task: Task): void {
-  let busy: SimProcess | null = null;
+/**
+ * Retries `init` on a new host until it has created a cluster or found one. It never runs again,
+ * even if the data is lost later. Returns a function that stops the retries.
+ */
+export function initOnce(host: Host): () => void {
+  const { disk, world } = host;
+  let isOver = false;
+  let caller: SimProcess | null = null;
   const poll = (): void => {
-    if (task.isDone()) return;
+    if (isOver || host.raft !== null || host.disk !== disk) return;
     world.scheduler.schedule(POLL_INTERVAL_MS, poll);
-    const running = busy?.isAlive ? null : task.pick()?.running;
-    if (!running) return;
-    busy = running.process;
-    busy.deliver(0, async () => {
-      // The process may have been paused since the poll.
-      if (!task.isDone()) await task.attempt(running).catch(() => {});
-      busy = null;
+    const { running } = host;
+    if (running === null || caller?.isAlive) return;
+    caller = running.process;
+    caller.deliver(0, () => {
+      running.replica.init(CALL_TIMEOUT_MS).catch((error: unknown) => {
+        isOver ||= codeOf(error) === 'ERR_CANT_BOOTSTRAP';
+        caller = null;
+      });
     });
   };
   world.scheduler.schedule(0, poll);
-}
-
-/**
- * Runs `init` on a new host until it has created a cluster or found one. It never runs again, even
- * if the data is lost later.
- */
-export function initOnce(cluster: Replicas, host: Host): void {
-  const { disk } = host;
-  let wasRefused = false;
-  retryInBackground(cluster, {
-    isDone: () => wasRefused || host.raft !== null || host.disk !== disk,
-    pick: () => host,
-    attempt: ({ replica }) =>
-      replica.init(CALL_TIMEOUT_MS).catch((error: unknown) => {
-        wasRefused = codeOf(error) === 'ERR_CANT_BOOTSTRAP';
-      }),
-  });
+  return () => {
+    isOver = true;
+  };
 }
 
 /** True if the host reports that the leader has refused it as a voter without data. */
@@ -59,20 +46,28 @@ export function isEmptyVoter({ running }: Host): boolean {
   return running?.node.waitCodes.includes('ERR_EMPTY_VOTER') ?? false;
 }
 
-/**
- * Removes the member whose data this host has lost for good, once the host reports that it is
- * refused. Like `quorate members remove`, the request names the configuration that the operator
- * saw, so a delayed one cannot remove the member after it has rejoined.
- */
+/** Runs `quorate members remove` once. The caller must advance time. Resolves to true on success. */
+export async function removeMember(leader: Host, { id, world, random }: Host): Promise<boolean> {
+  const status = leader.raft?.status();
+  const address = status?.members.find((member) => member.id === id)?.address;
+  if (status === undefined || address === undefined) return false;
+  const { clusterID, term, configurationIndex } = status;
+  const change = { clusterID, term, configurationIndex, action: 'remove', id, address } as const;
+  const result = await startAdminCommand(world.network, `sim:operator-${id}`, random, (call) =>
+    call(leader.address, CHANGE_MEMBERS, change, CALL_TIMEOUT_MS),
+  );
+  world.write?.(id, `members remove: ${result instanceof Error ? result.message : 'ok'}`);
+  return !(result instanceof Error);
+}
+
+/** Removes the member whose data this host has lost for good, once the leader refuses the host. */
 export function removeLostVoter(cluster: Replicas, host: Host): void {
-  const { disk, id } = host;
-  retryInBackground(cluster, {
-    isDone: () => host.raft !== null || host.disk !== disk || !cluster.nodes.includes(host),
-    pick: () => (isEmptyVoter(host) ? cluster.newestLeader() : undefined),
-    attempt: async ({ raft }) => {
-      const members = raft?.getConfiguration();
-      if (!members?.configuration().servers.some((server) => server.id === id)) return;
-      await raft?.removeServer(id, members.index(), CALL_TIMEOUT_MS);
-    },
-  });
+  const { disk, world } = host;
+  const poll = async (): Promise<void> => {
+    if (host.raft !== null || host.disk !== disk || !cluster.nodes.includes(host)) return;
+    const leader = cluster.newestLeader();
+    if (leader !== undefined && isEmptyVoter(host)) await removeMember(leader, host);
+    world.scheduler.schedule(POLL_INTERVAL_MS, poll);
+  };
+  world.scheduler.schedule(0, poll);
 }

@@ -4,14 +4,11 @@ import { adviceText } from '../../../../addons/admin/diagnosis/advice.ts';
 import { diagnoseCluster } from '../../../../addons/admin/diagnosis/diagnose.ts';
 import type { Diagnosis } from '../../../../addons/admin/diagnosis/diagnosis-types.ts';
 import type { StatusResponse } from '../../../../addons/admin/diagnosis/status-responses.ts';
-import { AdminClient, dialerOver } from '../../../../addons/admin/requests/admin-client.ts';
-import { decodeBody, encodeBody } from '../../../../addons/admin/requests/bodies.ts';
 import {
   HEALTH_CHECK,
   HEALTH_PROBE_TIMEOUT_MS,
 } from '../../../../addons/admin/requests/health-check.ts';
 import { CHANGE_MEMBERS } from '../../../../addons/admin/requests/members.ts';
-import type { AdminRequest } from '../../../../addons/admin/requests/request.ts';
 import { STATUS } from '../../../../addons/admin/requests/status.ts';
 import type { Recipient } from '../../../../addons/cli/connection.ts';
 import { isPortClosed } from '../../../../addons/cli/survey/query-server.ts';
@@ -22,37 +19,15 @@ import {
 } from '../../../../addons/cli/survey/take-survey.ts';
 import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
 import { asError } from '../../../../raft/errors.ts';
-import { SimStreamLayer } from '../../../../testing/sim/network/sim-stream-layer.ts';
-import { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
+import { type Call, startAdminCommand } from '../admin-command.ts';
 import type { Operator } from '../platform/operator.ts';
 import { CALL_TIMEOUT_MS } from '../platform/subcommands.ts';
 
-type Call = <Body, Reply>(
-  address: ServerAddress,
-  request: AdminRequest<Body, Reply>,
-  payload: Body,
-  timeoutMs: number,
-) => Promise<Reply>;
-
 /** Runs a subcommand in its own process on the operator's machine. */
-async function run<T>(operator: Operator, command: (call: Call) => Promise<T>): Promise<T | Error> {
+function run<T>(operator: Operator, command: (call: Call) => Promise<T>): Promise<T | Error> {
   const { network, service } = operator.site;
-  const process = new SimProcess(network.scheduler, 'command');
-  const layer = new SimStreamLayer(network, process, service.nameOf('operator'), operator.random);
-  const client = new AdminClient(dialerOver(layer), process, '');
-  const call: Call = async (address, { kind, name, readResult }, payload, timeoutMs) => {
-    const body = await client.call(address, { kind, body: encodeBody(payload), timeoutMs });
-    return decodeBody(name, body, readResult);
-  };
-  const results: (T | Error)[] = [];
-  process.deliver(0, async () => {
-    const result = await command(call).catch(asError);
-    await client.close();
-    results.push(result);
-  });
-  await operator.waitFor('the CLI to exit', () => results.length > 0);
-  process.kill();
-  return results[0] ?? new Error('the CLI process was killed');
+  const from = service.nameOf('operator');
+  return operator.waitForExit(startAdminCommand(network, from, operator.random, command));
 }
 
 /** Queries servers directly: all are replicas with an admin API, and no request is relayed. */

@@ -96,6 +96,7 @@ class DiagnosisRun {
     const random = this.#random;
     const { monitor, until } = operator.site;
     for (const id of deployment.ids) deployment.start(id);
+    operator.init(operator.pickHost(operator.hosts));
     await operator.untilReady();
     await operator.waitFor('some writes', () => monitor.writes >= 5);
     deployment.clusterID = monitor.ledger.activeClusterID ?? '';

@@ -16,19 +16,14 @@ import { backUp, recover, restore } from './subcommands.ts';
 /** How long the operator waits before concluding that startup is stuck. */
 const STARTUP_TIMEOUT_MS = 6000;
 
-/** Starts empty machines. One initial voter with `bootstrap: false` must keep all of them waiting. */
+/** Starts empty machines. All of them must wait. */
 async function startBeforeRestore(operator: Operator, hosts: readonly Host[]): Promise<void> {
-  const { service, until, count } = operator.site;
-  const guard = operator.pickHost(hosts.filter((host) => service.isInitialVoter(host)));
-  for (const host of hosts) {
-    if (host !== guard && operator.chance(0.8)) service.bootstrapOverrides.add(host);
-    operator.powerOn(host);
-  }
+  const { until, count } = operator.site;
+  for (const host of hosts) operator.powerOn(host);
   if (await until(() => hosts.some((host) => storedClusterID(host) !== ''), STARTUP_TIMEOUT_MS)) {
-    throw new Error(`an empty cluster was created although ${guard.id} has bootstrap: false`);
+    throw new Error('an empty cluster was created without init');
   }
   count('empty starts before a restore');
-  service.bootstrapOverrides.clear();
   for (const host of hosts) operator.powerOff(host);
 }
 
@@ -42,7 +37,7 @@ async function restoreAll(operator: Operator): Promise<void> {
   const hosts = ids.map((id, at) =>
     operator.provision(id, initialManifest(operator, at, ids.length)),
   );
-  if (!operator.site.service.bootstrap) await startBeforeRestore(operator, hosts);
+  if (operator.chance(0.5)) await startBeforeRestore(operator, hosts);
   await operator.retry(() =>
     restore(operator, operator.pickHost(hosts.slice(0, BOOTSTRAP_EXPECT)), backup),
   );

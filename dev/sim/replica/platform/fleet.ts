@@ -32,37 +32,15 @@ export class Fleet {
   /** Provisions a new machine without starting it. */
   provision(id: ServerID, manifest: Manifest): Host {
     const host = this.operator.provision(id, manifest);
-    this.#add(host);
+    this.stopped.add(host);
     return host;
   }
 
   /** Returns a retired machine to service, and starts it. */
   revive(host: Host): void {
     this.retired.delete(host);
-    this.#add(host);
-    this.start(host);
-  }
-
-  #add(host: Host): void {
-    if (this.#isSurplusInitialVoter(host)) {
-      this.operator.site.service.setManifest(host, { expect: 0 });
-      this.operator.site.count('surplus initial voters made join-only');
-    }
     this.stopped.add(host);
-  }
-
-  /**
-   * Returns true if this machine is empty and sets `expect`, although that many others already do.
-   * The discovery guide forbids that: enough empty machines could then bootstrap without ever
-   * hearing of the one that has the data. With `bootstrap: false`, any number may set `expect`.
-   */
-  #isSurplusInitialVoter(host: Host): boolean {
-    const { service } = this.operator.site;
-    const manifest = service.manifestOf(host);
-    if (!service.bootstrap || storedClusterID(host) !== '') return false;
-    if (!('expect' in manifest) || manifest.expect === 0) return false;
-    const others = this.all.filter((other) => other !== host && service.isInitialVoter(other));
-    return others.length >= manifest.expect;
+    this.start(host);
   }
 
   start(host: Host): void {
@@ -94,7 +72,7 @@ export class Fleet {
 
   /**
    * Abandons the active cluster once its last disk is lost and the operator has created another
-   * cluster, in either order. A replacement that bootstraps on its own still counts as split brain.
+   * cluster, in either order.
    */
   #abandonIfReplaced(): void {
     const { createdClusterIDs, site } = this.operator;
@@ -103,26 +81,5 @@ export class Fleet {
     if (activeClusterID === null || clusterIDs.includes(activeClusterID)) return;
     if (clusterIDs.some((id) => createdClusterIDs.has(id)))
       site.monitor.ledger.abandon(activeClusterID);
-  }
-
-  /**
-   * Returns false if losing this disk would leave all the initial voters of some manifest empty.
-   * They would bootstrap a new cluster, losing the service's data. With `bootstrap: false` they
-   * must wait instead, so any disk may be lost.
-   */
-  canLoseDisk(host: Host): boolean {
-    const { monitor, service } = this.operator.site;
-    if (storedClusterID(host) === '' || !service.bootstrap) return true;
-    const { activeClusterID: live } = monitor.ledger;
-    const hasData = (one: Host): boolean =>
-      live === null
-        ? storedClusterID(one) !== ''
-        : storedClusterID(one) === live && monitor.hasBeenReady(one);
-    const holders = this.all.filter((one) => one !== host && !one.isCorrupt && hasData(one));
-    return this.all.every((one) => {
-      const manifest = service.manifestOf(one);
-      if ('peers' in manifest) return holders.some(({ id }) => manifest.peers.includes(id));
-      return holders.some((holder) => service.isInitialVoter(holder));
-    });
   }
 }

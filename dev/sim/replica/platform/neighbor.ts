@@ -3,6 +3,7 @@ import { type Random, randomInteger } from '../../../../internal/random.ts';
 import type { ServerID } from '../../../../raft/configuration.ts';
 import { InvariantChecker } from '../../../../testing/sim/checker/invariant-checker.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import { initOnce } from '../operator-tasks.ts';
 import type { NetworkWithDNS } from './dns.ts';
 import { type Host, Service } from './service.ts';
 import { ServiceMonitor } from './service-monitor.ts';
@@ -48,7 +49,10 @@ export class Neighbor {
   /** Starts all stopped replicas, creating them on first use. */
   start(): void {
     const { service } = this;
-    if (service.hosts.length === 0) for (const id of this.#peers) service.cluster.add(id);
+    if (service.hosts.length === 0) {
+      const [first] = this.#peers.map((id) => service.cluster.add(id));
+      if (first !== undefined) initOnce(first);
+    }
     for (const host of service.hosts) service.start(host, { peers: this.#peers });
   }
 

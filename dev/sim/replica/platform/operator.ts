@@ -4,6 +4,7 @@ import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts'
 import { asError } from '../../../../raft/errors.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
+import { initOnce } from '../operator-tasks.ts';
 import { describeReplica } from '../run-result.ts';
 import { type NetworkWithDNS, NOWHERE } from './dns.ts';
 import type { Neighbor } from './neighbor.ts';
@@ -50,6 +51,7 @@ export class Operator {
   readonly #addressByID = new Map<ServerID, ServerAddress>();
   #addressCount = 0;
   #idCount = 0;
+  #cancelInit: (() => void) | null = null;
   /** Released addresses, available for reuse. */
   readonly #freeAddresses: ServerAddress[] = [];
 
@@ -102,6 +104,12 @@ export class Operator {
     const host = this.provision(id, manifest);
     this.powerOn(host);
     return host;
+  }
+
+  /** Starts running `init` on a host without data, and gives up on any earlier one. */
+  init(host: Host): void {
+    this.#cancelInit?.();
+    this.#cancelInit = initOnce(host);
   }
 
   /** Declares every cluster so far permanently lost. */
@@ -171,6 +179,14 @@ export class Operator {
     throw new Error(
       [`timed out waiting for ${what}`, ...this.hosts.map(describeReplica)].join('\n  '),
     );
+  }
+
+  /** Advances time until a subcommand has exited, and returns its result. */
+  async waitForExit<T>(command: Promise<T>): Promise<T> {
+    let hasExited = false;
+    const result = command.finally(() => (hasExited = true));
+    await this.waitFor('the CLI to exit', () => hasExited);
+    return result;
   }
 
   untilReady(hosts = this.hosts): Promise<void> {

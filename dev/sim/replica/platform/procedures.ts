@@ -7,6 +7,7 @@ import {
 } from '../../../../testing/sim/disk/corruption.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
+import { removeLostVoter } from '../operator-tasks.ts';
 import type { Operator } from './operator.ts';
 import type { Host, Manifest } from './service.ts';
 import { CALL_TIMEOUT_MS, reset } from './subcommands.ts';
@@ -30,21 +31,16 @@ export function initialManifest({ site }: Operator, index: number, size: number)
   return { expect: index < BOOTSTRAP_EXPECT ? BOOTSTRAP_EXPECT : 0 };
 }
 
-/** Starts `size` replicas on new machines, at staggered times. */
-export async function startAll(operator: Operator, size: number): Promise<void> {
+/** Starts `size` replicas on new machines, at staggered times, and runs `init` on the first. */
+export async function startAll(
+  operator: Operator,
+  size: number,
+  manifest?: Manifest,
+): Promise<void> {
   for (const [index, id] of IDS.slice(0, size).entries()) {
-    operator.add(id, initialManifest(operator, index, size));
+    const host = operator.add(id, manifest ?? initialManifest(operator, index, size));
+    if (index === 0) operator.init(host);
     await operator.pause(500);
-  }
-}
-
-/** Restarts each replica with `bootstrap: false`, whether or not the cluster exists yet. */
-export async function disableBootstrap(operator: Operator): Promise<void> {
-  operator.site.service.bootstrap = false;
-  operator.site.count('switches to bootstrap: false');
-  for (const host of operator.shuffled(operator.hosts)) {
-    await operator.pause(1000);
-    operator.start(host);
   }
 }
 
@@ -74,9 +70,15 @@ function manifestToRejoin({ site, hosts }: Operator, lost: Host): Manifest {
   return { peers: [...new Set([lost, ...hosts].map(({ id }) => id))].sort() };
 }
 
+/** Starts a new machine in place of one whose data is gone for good. */
+function addSuccessor(operator: Operator, lost: Host, id: ServerID): Host {
+  const host = operator.add(id, manifestToRejoin(operator, lost));
+  removeLostVoter(operator.site.service.cluster, host);
+  return host;
+}
+
 async function startSuccessor(operator: Operator, lost: Host): Promise<void> {
-  const manifest = manifestToRejoin(operator, lost);
-  await operator.untilReady([operator.add(successorID(operator, lost), manifest)]);
+  await operator.untilReady([addSuccessor(operator, lost, successorID(operator, lost))]);
 }
 
 async function replaceAll(operator: Operator): Promise<void> {
@@ -103,7 +105,7 @@ async function loseDisk(
   host = operator.pickHost(operator.hosts),
 ): Promise<void> {
   operator.powerOff(host);
-  operator.add(host.id, manifestToRejoin(operator, host));
+  addSuccessor(operator, host, host.id);
 }
 
 async function corruptDisk(operator: Operator): Promise<void> {

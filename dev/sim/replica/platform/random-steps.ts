@@ -4,7 +4,7 @@ import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
 import { Fleet } from './fleet.ts';
 import type { Operator } from './operator.ts';
-import { COMMON_STEPS, STEPS, takeBackup } from './steps.ts';
+import { COMMON_STEPS, removeEmptyVoter, STEPS, takeBackup } from './steps.ts';
 
 const STEPS_PER_RUN = 14;
 /** The longest time between two steps. */
@@ -61,6 +61,7 @@ export async function runRandomSteps(operator: Operator): Promise<Fleet> {
     if (host === undefined) break;
     write?.('--', `the operator's step: ${name}, with ${host.id}`);
     await step?.(fleet, host);
+    if (operator.chance(0.7)) for (const one of operator.hosts) await removeEmptyVoter(fleet, one);
     if (operator.chance(interruptProbability)) await interruptChange(fleet, triggers);
     await waitForNextStep(operator, triggers);
   }

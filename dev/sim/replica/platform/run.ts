@@ -16,7 +16,7 @@ import { DISASTERS } from './disasters.ts';
 import { NetworkWithDNS } from './dns.ts';
 import { Neighbor } from './neighbor.ts';
 import { Operator } from './operator.ts';
-import { disableBootstrap, IDS, PROCEDURES, startAll } from './procedures.ts';
+import { IDS, PROCEDURES, startAll } from './procedures.ts';
 import { runRandomSteps } from './random-steps.ts';
 import { Service } from './service.ts';
 import { ServiceMonitor } from './service-monitor.ts';
@@ -24,8 +24,6 @@ import { ServiceMonitor } from './service-monitor.ts';
 const PROCEDURES_PER_RUN = 3;
 /** Fraction of runs in which the operator follows procedures instead of taking random steps. */
 const PROCEDURE_RUN_FRACTION = 0.2;
-/** Fraction of runs that switch to `bootstrap: false` during or after the first start. */
-const BOOTSTRAP_ONCE_FRACTION = 0.4;
 /** The `startReplica` default, so that outages during a procedure have realistic lengths. */
 const HEARTBEAT_TIMEOUT_MS = 1000;
 /**
@@ -49,7 +47,6 @@ class PlatformRun {
   readonly #injector: FaultInjector;
   readonly #followsProcedures: boolean;
   readonly #hasFaults: boolean;
-  readonly #bootstrapsOnce: boolean;
   #faultsFromMs = Number.POSITIVE_INFINITY;
   readonly #counts: Record<string, number> = {};
 
@@ -69,7 +66,6 @@ class PlatformRun {
     this.#world = { ...plain, network };
     this.#random = random;
     this.#hasFaults = random.next() < 0.6;
-    this.#bootstrapsOnce = plain.randomFor('bootstrap').next() < BOOTSTRAP_ONCE_FRACTION;
     this.#service = new Service('orders', this.#world, drawReplicaLimits(seed));
     this.#neighbor = random.next() < 0.3 ? new Neighbor(this.#service, network, IDS) : null;
     this.#monitor = new ServiceMonitor(this.#service, (rule, text) =>
@@ -107,19 +103,16 @@ class PlatformRun {
     const operator = this.#operator;
     if (this.#followsProcedures || operator.chance(0.3)) this.#neighbor?.start();
     this.#injector.start();
-    const sizes = operator.site.usesGossip
-      ? ([3, 3, 3, 5] as const)
-      : ([1, 2, 2, 3, 3, 5] as const);
-    await startAll(operator, oneOf(this.#random, sizes));
+    const sizes = operator.site.usesGossip ? ([3, 3, 5] as const) : ([1, 2, 2, 3, 3, 5] as const);
+    const size = oneOf(this.#random, sizes);
+    // The procedures scale the cluster by adding and removing replicas that only join.
+    const expectsAll = operator.site.usesGossip && !this.#followsProcedures && operator.chance(0.7);
+    await startAll(operator, size, expectsAll ? { expect: size } : undefined);
   }
 
   async #runRandomSteps(): Promise<void> {
     if (this.#hasFaults) this.#enableFaults();
     await this.#startAll();
-    if (this.#bootstrapsOnce) {
-      await this.#operator.pause(3000);
-      await disableBootstrap(this.#operator);
-    }
     const fleet = await runRandomSteps(this.#operator);
     this.#injector.stop();
     await followAdvice(fleet);
@@ -130,8 +123,6 @@ class PlatformRun {
     const operator = this.#operator;
     const { usesGossip } = operator.site;
     await this.#runProcedure('first start', () => this.#startAll());
-    if (this.#bootstrapsOnce)
-      await this.#runProcedure('disable bootstrap', () => disableBootstrap(operator));
     for (let count = 0; count < PROCEDURES_PER_RUN; count += 1) {
       const possible = [...PROCEDURES, ...DISASTERS].filter(({ appliesTo: fits }) =>
         fits(operator.hosts.length, usesGossip),

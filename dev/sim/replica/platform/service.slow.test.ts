@@ -5,58 +5,27 @@ import { RECOVERY, writeRecord } from '../../../../raft/ports/stable.ts';
 import { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { newWorld } from '../../../../testing/sim/world/world.ts';
 import { isServingRequests } from '../faults.ts';
+import { initOnce } from '../operator-tasks.ts';
 import { SCRIPTED_PROFILE } from '../profiles.ts';
 import { Service, storedClusterID } from './service.ts';
 
-it('defers bootstrap while gossip remembers a lost member, until all replicas restart', async () => {
-  const world = newWorld({ seed: 1, profile: SCRIPTED_PROFILE, rules: [], traceLines: 0 });
-  const service = new Service('orders', world, REPLICA_LIMITS);
-  const { cluster } = service;
-  const run = (ms: number) => cluster.until(() => false, ms);
-  const allServe = () => cluster.until(() => service.hosts.every(isServingRequests), 20_000);
-  const reasons = () => service.hosts.map(({ running }) => running?.replica.status().waitingFor);
-  const startInitialVoters = (): void => {
-    for (const id of ['a', 'b', 'c']) service.start(cluster.add(id), { expect: 3 });
-  };
-  const old = cluster.add('d');
-  service.start(old, { expect: 0 });
-  startInitialVoters();
-  expect(await allServe()).toBe(true);
-
-  for (const host of service.hosts) if (host !== old) cluster.lose(host);
-  startInitialVoters();
-  await run(3000);
-  cluster.lose(old);
-  await run(30_000);
-  const reason = expect.stringMatching(/gossip remembers d: start them; .* stop all replicas/);
-  expect(reasons()).toEqual([reason, reason, reason]);
-
-  for (const host of service.hosts) host.crash('kill');
-  await run(1000);
-  cluster.start();
-  expect(await allServe()).toBe(true);
-});
-
-it.each([
-  { outcome: 'bootstrap a second cluster by default', bootstrap: true, clusters: 2 },
-  { outcome: 'wait if bootstrap is false', bootstrap: false, clusters: 1 },
-])('three empty initial voters, while a fourth is down, $outcome', async (row) => {
+it('keeps three empty initial voters waiting while a fourth, which has the data, is down', async () => {
   const world = newWorld({ seed: 1, profile: SCRIPTED_PROFILE, rules: [], traceLines: 0 });
   const service = new Service('orders', world, REPLICA_LIMITS);
   const { cluster } = service;
   const survivor = cluster.add('a');
   const lost = [cluster.add('b'), cluster.add('c')];
   for (const host of service.hosts) service.start(host, { expect: 3 });
+  initOnce(survivor);
   expect(await cluster.until(() => service.hosts.every(isServingRequests), 20_000)).toBe(true);
 
   survivor.crash('kill');
   for (const host of lost) cluster.lose(host);
   await cluster.until(() => false, 1000);
-  service.bootstrap = row.bootstrap;
   for (const id of ['d', 'e', 'f']) service.start(cluster.add(id), { expect: 3 });
   await cluster.until(() => false, 20_000);
   const clusterIDs = new Set(service.hosts.map(storedClusterID).filter((id) => id !== ''));
-  expect(clusterIDs.size).toBe(row.clusters);
+  expect(clusterIDs.size).toBe(1);
 });
 
 it('rejects a recovery on a join-only replica but accepts it on an initial voter', async () => {
@@ -67,7 +36,10 @@ it('rejects a recovery on a join-only replica but accepts it on an initial voter
   const allServe = () => cluster.until(() => service.hosts.every(isServingRequests), 60_000);
   const survivor = cluster.add('d');
   service.start(survivor, { expect: 0 });
-  for (const id of ['a', 'b', 'c']) service.start(cluster.add(id), { expect: 3 });
+  const first = cluster.add('a');
+  for (const host of [first, cluster.add('b'), cluster.add('c')])
+    service.start(host, { expect: 3 });
+  initOnce(first);
   expect(await allServe()).toBe(true);
   const oldID = survivor.raft?.clusterID();
 
@@ -88,7 +60,7 @@ it('rejects a recovery on a join-only replica but accepts it on an initial voter
     expect(survivor.stopCause).toMatchObject({ code: 'ERR_INVALID_CONFIG', message });
   }
 
-  // The survivor is the third initial voter, so the empty ones wait until they discover it.
+  // The empty replicas wait until they discover the survivor.
   survivor.crash('kill');
   sockets.blocked.add(survivor.address);
   service.start(survivor, { expect: 3 });

@@ -10,11 +10,13 @@ import {
 } from '../../../../testing/sim/disk/corruption.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
+import { isEmptyVoter, removeMember } from '../operator-tasks.ts';
 import { startDrill } from './drill.ts';
 import type { Fleet } from './fleet.ts';
 import { successorID } from './procedures.ts';
 import { type Host, storedClusterID } from './service.ts';
 import { backUp, CALL_TIMEOUT_MS, recover, reset, restore } from './subcommands.ts';
+import { useWrongPath } from './wrong-path.ts';
 
 const MAX_MACHINES = 5;
 
@@ -48,9 +50,23 @@ function replace(fleet: Fleet, host: Host): Host {
 }
 
 function loseDisk(fleet: Fleet, host: Host): void {
-  if (!fleet.canLoseDisk(host)) return;
   const successor = replace(fleet, host);
   if (fleet.operator.chance(0.7)) fleet.start(successor);
+}
+
+/** Removes a refused voter, after destroying any old disk that it had. Returns true on success. */
+export async function removeEmptyVoter({ operator, retired }: Fleet, host: Host): Promise<boolean> {
+  for (const leader of operator.hosts.filter(({ isLeader }) => isLeader)) {
+    if (!isEmptyVoter(host)) break;
+    for (const old of retired) {
+      if (old.id === host.id && storedClusterID(old) === storedClusterID(leader))
+        retired.delete(old);
+    }
+    if (!(await operator.waitForExit(removeMember(leader, host)))) continue;
+    operator.site.count('empty voters removed');
+    return true;
+  }
+  return false;
 }
 
 function loseAllDisks(fleet: Fleet): void {
@@ -58,7 +74,6 @@ function loseAllDisks(fleet: Fleet): void {
 }
 
 function corruptDisk(fleet: Fleet, host: Host): void {
-  if (!fleet.canLoseDisk(host)) return;
   fleet.stop(host);
   oneOf(fleet.operator.random, [corruptEntry, corruptSnapshot, truncateSegment])?.(host.disk);
   fleet.start(host);
@@ -70,8 +85,7 @@ function reviveOldMachine(fleet: Fleet): void {
   if (old === undefined) return;
   const successor = fleet.all.find(({ id }) => id === old.id);
   if (successor !== undefined) {
-    if (storedClusterID(successor) === storedClusterID(old) || !fleet.canLoseDisk(successor))
-      return;
+    if (storedClusterID(successor) === storedClusterID(old)) return;
     fleet.retire(successor, true);
   }
   fleet.revive(old);
@@ -89,13 +103,15 @@ function peersOf(fleet: Fleet): string[] {
   return fleet.all.filter((host) => service.isInitialVoter(host)).map(({ id }) => id);
 }
 
-function grow(fleet: Fleet): void {
+function grow(fleet: Fleet, template: Host): void {
   const { operator, all } = fleet;
-  const { usesGossip, neighbor } = operator.site;
+  const { service, usesGossip, neighbor } = operator.site;
   if (all.length >= MAX_MACHINES) return;
   const id = operator.newID();
-  if (usesGossip) fleet.start(fleet.provision(id, { expect: 0 }));
-  else if (neighbor?.hasSameName !== true && operator.chance(0.6)) {
+  if (usesGossip) {
+    const manifest = operator.chance(0.5) ? service.manifestOf(template) : { expect: 0 };
+    fleet.start(fleet.provision(id, manifest));
+  } else if (neighbor?.hasSameName !== true && operator.chance(0.6)) {
     fleet.start(fleet.provision(id, { join: all.map(({ address }) => address) }));
   } else {
     const host = fleet.provision(id, { peers: [] });
@@ -107,17 +123,16 @@ function grow(fleet: Fleet): void {
 
 /** Retires a machine, but only once the cluster has removed it. */
 async function shrink(fleet: Fleet, host: Host): Promise<void> {
-  const { operator, all } = fleet;
+  const { operator } = fleet;
   const { service, usesGossip } = operator.site;
   const caller = fleet.choose(operator.hosts.filter(isServingRequests));
   const initialVoters = peersOf(fleet).filter((id) => id !== host.id);
-  const isNeeded =
-    service.isInitialVoter(host) && (usesGossip || 2 * initialVoters.length < all.length);
-  if (caller === undefined || isNeeded || !fleet.canLoseDisk(host)) return;
+  const isNeeded = service.isInitialVoter(host) && (usesGossip || initialVoters.length === 0);
+  if (caller === undefined || isNeeded) return;
   const failure = await operator.call(caller, (replica) =>
     replica.leave(host.address, CALL_TIMEOUT_MS),
   );
-  if (failure instanceof Error || !fleet.canLoseDisk(host)) return;
+  if (failure instanceof Error) return;
   fleet.retire(host, true);
   if (!usesGossip) setPeers(fleet, initialVoters);
 }
@@ -218,6 +233,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   'lose all disks': loseAllDisks,
   'corrupt a disk': corruptDisk,
   'bring an old machine back': reviveOldMachine,
+  'use a wrong path': useWrongPath,
   grow,
   shrink,
   release: deployRelease,
