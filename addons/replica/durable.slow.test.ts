@@ -175,7 +175,7 @@ describe('a replica with a database', () => {
     await expectStartFailure(old, 'is it an old copy?');
     await expectStartFailure(new SimulatedDatabase(), 'was it deleted?');
     await expectStartFailure(foreign, 'to another cluster');
-    replicas.wipe(b);
+    replicas.replaceDisk(b);
     await expectStartFailure(right, 'the log of this replica is missing');
     replicas.crash(b);
     databases.set('b', new SimulatedDatabase());

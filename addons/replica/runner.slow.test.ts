@@ -47,7 +47,7 @@ describe('cluster bootstrap', () => {
     replicas.start([a, b]);
     await replicas.run(10_000);
     expect(a.node).toMatchObject({ isReady: false, isLive: true, raft: null });
-    expect(a.node?.waitingFor).toMatch(/^c is not responding: dial tcp sim:c: connection refused/);
+    expect(a.node?.waitingFor).toMatch(/found no cluster.*dial tcp sim:c: connection refused/);
     const waiting = replicas.call(b, (node) => node.apply('', 'early', 60_000));
     replicas.start([c]);
     expect(await waiting).toBe(1);
@@ -66,7 +66,7 @@ describe('a replica that lost its disk', () => {
     const replicas = await startCluster();
     for (const id of IDS) {
       await replicas.call(replicas.get('a'), (node) => node.apply('', `before ${id}`, 10_000));
-      replicas.wipe(replicas.get(id));
+      replicas.replaceDisk(replicas.get(id));
       await replicas.run(500);
       replicas.start();
       await replicas.allReady();
@@ -81,7 +81,7 @@ describe('a replica that lost its disk', () => {
       const leader = replicas.replicas.find(isLeader);
       const victim = replicas.replicas.find((replica) => replica !== leader);
       if (leader === undefined || victim === undefined) throw new Error('expected a leader');
-      replicas.wipe(victim);
+      replicas.replaceDisk(victim);
       replicas.start();
       await replicas.run(delayMs);
       replicas.crash(leader, 'power-loss');
@@ -101,7 +101,7 @@ describe('a replica that lost its disk', () => {
     await replicas.run(1000);
     await replicas.call(a, (node) => node.apply('', 'last', 10_000));
     replicas.crash(a);
-    replicas.wipe(b);
+    replicas.replaceDisk(b);
     replicas.network.heal();
     replicas.start([b]);
     await replicas.run(5000);
@@ -121,7 +121,7 @@ describe('a replica that lost its disk', () => {
     const [lost, other] = replicas.replicas.filter((replica) => !isLeader(replica));
     if (lost === undefined || other === undefined) throw new Error('expected a leader');
     replicas.crash(other);
-    replicas.wipe(lost);
+    replicas.replaceDisk(lost);
     for (let start = 0; start < 2; start += 1) {
       replicas.crash(lost);
       replicas.start([lost]);
@@ -233,6 +233,7 @@ describe('a replica', () => {
     const successor = replicas.add('c', [replicas.addressOf('a'), replicas.addressOf('b')]);
     successor.peers = new Map([['c', 'sim:elsewhere']]);
     replicas.start([successor]);
+    await replicas.removeEmptyVoter(successor);
     await replicas.until('the successor', () => successor.isReady);
     replicas.start([old]);
     await replicas.until('the old process to stop', () => old.failure !== null);
@@ -313,7 +314,7 @@ describe('a replica that is started with `join`', () => {
     const d = replicas.add('d', [replicas.addressOf('nobody'), replicas.addressOf('b')]);
     for (const fault of ['none', 'restart', 'wipe']) {
       if (fault === 'restart') replicas.crash(d);
-      if (fault === 'wipe') replicas.wipe(d);
+      if (fault === 'wipe') replicas.replaceDisk(d);
       replicas.start([d]);
       await replicas.allReady();
       expect(d.machine?.commands[0]).toBe('early');

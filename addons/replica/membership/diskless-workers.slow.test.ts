@@ -126,6 +126,7 @@ it('keeps a diskless worker across a full restart, but stops it if the cluster i
   await all.call(first, (node) => node.apply('', 'on', 20_000));
   for (const one of initialVoters) all.wipe(one);
   all.start(initialVoters);
+  await all.init(all.get('a'));
   await all.until('the diskless worker to stop', () => first.failure !== null);
   expect(first.failure).toMatchObject({ code: 'ERR_CLUSTER_MISMATCH' });
 });

@@ -15,7 +15,6 @@ class DiscoveryCluster {
   readonly all: SimulatedReplicas<Register>;
   /** Whether replica `id` has discovered `other`. */
   knows: (id: ServerID, other: ServerID) => boolean = () => true;
-  readonly #expected = new Map<ServerID, number>();
   readonly #members = new Map<ServerID, string>();
 
   constructor(seed: number, ids: readonly ServerID[], initialVoterCount = 3) {
@@ -26,12 +25,9 @@ class DiscoveryCluster {
   /** @param expected 0 for a replica that only joins */
   add(id: ServerID, expected: number): Simulated {
     const replica = this.all.add(id, null);
-    if (expected > 0) this.#expected.set(id, expected);
     replica.discover = () => ({
       expect: expected,
       others: () => this.#othersOf(id),
-      initialVoters: () =>
-        new Map([...this.#expected].filter(([other]) => this.#othersOf(id).has(other))),
       isAlive: (other) =>
         this.all.replicas.some((one) => one.id === other && one.process !== null) &&
         this.knows(id, other),
@@ -69,29 +65,26 @@ const votersOf = ({ node }: Simulated) =>
     .sort() ?? [];
 
 describe('a cluster that uses gossip discovery', () => {
-  it('waits for the expected number of replicas and reports progress', async () => {
-    const discovering = new DiscoveryCluster(1, ['c', 'a', 'b']);
+  it('waits for the expected number of replicas', async () => {
+    const discovering = new DiscoveryCluster(1, ['a', 'b', 'c']);
     const { all } = discovering;
     discovering.knows = (_, other) => all.get(other).process !== null;
     all.start([all.get('a'), all.get('b')]);
     await all.run(5000);
     expect(all.get('a').node).toMatchObject({
       raft: null,
-      waitingFor: '2 of 3 replicas discovered',
+      waitCodes: ['no-cluster'],
     });
     all.start();
     await all.allReady();
     expect(votersOf(all.get('c'))).toEqual(['a', 'b', 'c']);
   });
 
-  it('does not bootstrap if too many replicas set discover.expect', async () => {
-    const { all } = new DiscoveryCluster(1, ['a', 'b', 'c', 'd'], 4);
-    all.start();
-    await all.run(2000);
-    for (const { node } of all.replicas) {
-      expect(node?.waitingFor).toMatch('expected 3 replicas with discover.expect, got 4');
-      expect(node?.waitingFor).toMatch('If any replica has data, include that replica');
-    }
+  it('forms one cluster if more replicas than expected set discover.expect', async () => {
+    const discovering = new DiscoveryCluster(1, ['a', 'b', 'c', 'd'], 4);
+    discovering.all.start();
+    await discovering.all.allReady();
+    expect(discovering.clusters().size).toBe(1);
   });
 
   it('admits join-only replicas', async () => {
@@ -207,7 +200,7 @@ describe('a cluster that uses gossip discovery', () => {
     }
   });
 
-  it('bootstraps again after all data directories are wiped in turn', async () => {
+  it('accepts another init after all data directories are wiped in turn', async () => {
     const { all } = new DiscoveryCluster(8, ['a', 'b', 'c']);
     const a = all.get('a');
     const b = all.get('b');
@@ -220,6 +213,7 @@ describe('a cluster that uses gossip discovery', () => {
     await all.run(2000);
     all.wipe(a);
     all.start();
+    await all.init(a);
     await all.allReady();
   });
 
@@ -233,6 +227,7 @@ describe('a cluster that uses gossip discovery', () => {
     const successor = discovering.add('c', 0);
     successor.peers = new Map([['c', 'sim:elsewhere']]);
     all.start([successor]);
+    await all.removeEmptyVoter(successor);
     await all.until('the successor', () => successor.isReady);
     old.process?.resume();
     await all.until('the old process to stop', () => old.failure !== null, 3000);
@@ -293,8 +288,6 @@ describe('a cluster that uses gossip discovery', () => {
     }
     all.start([a, all.get('b'), all.get('c')]);
     await all.run(5000);
-    expect(a.node?.waitingFor).toMatch(
-      /^no cluster member is responding, .*sim:d: connection refused/,
-    );
+    expect(a.node?.waitingFor).toMatch(/found no cluster.*sim:d: connection refused/);
   });
 });

@@ -65,6 +65,7 @@ describe('join', () => {
     expect(others.replicas).toHaveLength(1);
     const alone = replicas.add('alone', null);
     replicas.start([alone]);
+    await replicas.init(alone);
     await replicas.until('a cluster of its own', () => alone.isReady);
     const joining = replicas.call(a, (node) => node.membership.join(alone.address, 10_000));
     await expect(joining).rejects.toThrow('sim:alone: alone has data from another cluster');
@@ -81,6 +82,7 @@ it('wraps a rejected membership change in ERR_NOT_APPLIED and passes timeouts th
   const { replicas, a } = await startCluster(['a']);
   const alone = replicas.add('alone', null);
   replicas.start();
+  await replicas.init(alone);
   await replicas.allReady();
   const codesOf = async (call: () => Promise<void> | undefined) => {
     const error = await replicas.call(a, async () => await call()).catch((thrown) => thrown);

@@ -42,7 +42,7 @@ type Cluster = Awaited<ReturnType<typeof startCluster>>['cluster'];
 const NEW_MEMBERS = {
   'a new diskless worker': (cluster: Cluster) => cluster.addDisklessWorker('d'),
   'a new replica': (cluster: Cluster) => cluster.add('d', [cluster.addressOf('a')]),
-  'a reset replica': (cluster: Cluster) => cluster.wipe(cluster.get('c')),
+  'a reset replica': (cluster: Cluster) => cluster.replaceDisk(cluster.get('c')),
 };
 
 describe.each(Object.entries(NEW_MEMBERS))('%s', (_name, addMember) => {

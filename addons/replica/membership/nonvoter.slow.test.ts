@@ -80,6 +80,7 @@ describe('a non-voting replica', () => {
     const alone = replicas.add('alone', null);
     page.isVoter = false;
     replicas.start();
+    await replicas.init(alone);
     await replicas.until('a cluster', () => replicas.get('a').isReady && alone.isReady);
     const invite = (by: string) =>
       replicas.call(replicas.get(by), (node) => node.membership.join(page.address, 10_000));

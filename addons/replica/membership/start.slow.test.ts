@@ -8,10 +8,10 @@ import { ServerSuffrage } from '../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
 import { LogType } from '../../../raft/ports/log.ts';
 
-type Member = SimulatedReplica<Register & { version: number }>;
+type Member = SimulatedReplica<Register>;
 
-function newReplicas(ids: string, versionOf = (_id: string) => 1) {
-  const machine = (id: string) => Object.assign(new Register(), { version: versionOf(id) });
+function newReplicas(ids: string) {
+  const machine = () => new Register();
   const config = { maxAppendEntries: 8 };
   const replicas = new SimulatedReplicas({ seed: 1, ids: [...ids], machine, config });
   const write = (one: Member) => replicas.call(one, (node) => node.apply('', 1, 5000));
@@ -19,8 +19,8 @@ function newReplicas(ids: string, versionOf = (_id: string) => 1) {
   return { replicas, write, leader, all: [...ids].map((id) => replicas.get(id)) };
 }
 
-async function startCluster(ids: string, versionOf?: (id: string) => number) {
-  const fixture = newReplicas(ids, versionOf);
+async function startCluster(ids: string) {
+  const fixture = newReplicas(ids);
   fixture.replicas.start();
   await fixture.replicas.allReady();
   await fixture.write(fixture.replicas.get('a'));
@@ -80,6 +80,7 @@ describe('an empty replica', () => {
         ['y', replicas.addressOf('y')],
       ]);
     replicas.start();
+    await replicas.init(x);
     await replicas.allReady();
     await write(replicas.get('a'));
     expect(x.node?.clusterID).not.toBe(replicas.get('a').node?.clusterID);
@@ -108,7 +109,7 @@ describe('an empty replica', () => {
     await replicas.until('a third voter', () => c.isReady);
     await write(a);
     replicas.crash(c);
-    replicas.wipe(a);
+    replicas.replaceDisk(a);
     replicas.start([a, b]);
     await replicas.run(20_000);
     expect(b.node?.raft?.status().members[2]?.suffrage).toBe(ServerSuffrage.Nonvoter);
@@ -137,7 +138,7 @@ describe('an empty replica', () => {
     replicas.start(later);
     await replicas.until('two more voters', () => later.every(({ isReady }) => isReady));
     await write(leader());
-    replicas.wipe(lost);
+    replicas.replaceDisk(lost);
     replicas.start([lost]);
     await replicas.until('its node', () => Boolean(lost.node?.raft));
     for (const one of replicas.replicas) replicas.crash(one);
@@ -150,7 +151,7 @@ describe('an empty replica', () => {
     const { replicas, write } = await startCluster('abc');
     const c = replicas.get('c');
     for (let count = 0; count < 20; count += 1) await write(c);
-    replicas.wipe(c);
+    replicas.replaceDisk(c);
     replicas.start();
     await replicas.until('an entry', () => Boolean(c.node?.raft?.lastIndex()));
     expect(c.node?.raft?.status().hasData).toBe(false);
@@ -158,26 +159,43 @@ describe('an empty replica', () => {
     expect(c.node?.raft?.status().hasData).toBe(true);
   });
 
-  it('is not removed if join-only voters would then form a majority', async () => {
-    const { replicas } = await startCluster('abc');
-    const a = replicas.get('a');
-    const b = replicas.get('b');
+  it("is refused under a voter's ID, until the operator removes the member", async () => {
+    const { replicas, leader } = await startCluster('abc');
     const c = replicas.get('c');
-    for (const id of 'de') replicas.add(id, [c.address]);
+    const index = leader().node?.raft?.getConfiguration().index();
+    replicas.wipe(c);
+    replicas.start();
+    await replicas.run(5000);
+    expect(c.node).toMatchObject({ raft: null, waitCodes: ['ERR_EMPTY_VOTER'] });
+    expect(leader().node?.raft?.getConfiguration().index()).toBe(index);
+    await replicas.removeEmptyVoter(c);
+    await replicas.allReady();
+    expect(c.machine?.commands).toHaveLength(1);
+  });
+
+  it("is refused without waiting for a probe of the voter's old address", async () => {
+    const { replicas, leader } = await startCluster('abc');
+    replicas.get('c').process?.pause();
+    const empty = replicas.add('c', [leader().address], 'sim:elsewhere');
+    replicas.start([empty]);
+    await replicas.run(300);
+    expect(empty.node?.waitCodes).toEqual(['ERR_EMPTY_VOTER']);
+  });
+
+  it('is refused if its ID becomes a voter during the probe of the old address', async () => {
+    const { replicas, leader } = await startCluster('abc');
+    const old = Object.assign(replicas.add('d', [leader().address]), { isVoter: false });
     replicas.start();
     await replicas.allReady();
-    replicas.wipe(a);
-    replicas.start();
-    await replicas.until('the node of a', () => Boolean(a.node?.raft));
-    replicas.crash(a);
-    replicas.wipe(b);
-    replicas.start([b]);
-    await replicas.run(10_000);
-    expect(b.node?.waitingFor).toMatch(
-      /would be a majority without b.*start the missing initial voter/,
+    old.process?.pause();
+    const empty = replicas.add('d', [leader().address], 'sim:elsewhere');
+    replicas.start([empty]);
+    await replicas.run(300);
+    await replicas.call(leader(), async ({ raft }) =>
+      raft?.addVoter('d', old.address, 0, { unchecked: true }),
     );
-    replicas.start();
-    await replicas.allReady();
+    await replicas.run(15_000);
+    expect(empty.node).toMatchObject({ raft: null, waitCodes: ['ERR_EMPTY_VOTER'] });
   });
 
   it('asks for a new invitation if it crashed before learning of any member', async () => {
@@ -195,60 +213,5 @@ describe('an empty replica', () => {
     replicas.start();
     await replicas.run(5000);
     expect(d.node?.waitingFor).toMatch("call join('sim:d') on a member");
-  });
-});
-
-describe('a voter with older code that replaces its disk', () => {
-  async function replacing() {
-    const fixture = await startCluster('abc', (id) => (id === 'c' ? 1 : 2));
-    const a = fixture.replicas.get('a');
-    const c = fixture.replicas.get('c');
-    fixture.replicas.wipe(c);
-    fixture.replicas.start();
-    return { ...fixture, a, c };
-  }
-
-  it('keeps the older version active', async () => {
-    const { replicas, a, c, write } = await replacing();
-    await replicas.allReady();
-    await write(c);
-    expect(a.node?.versionOf('')).toBe(1);
-  });
-
-  it('unpins the version at the next voter change if the leader fails mid-replacement', async () => {
-    const { replicas, a, c, write, leader } = await replacing();
-    const isRemoved = () => leader().node?.raft?.status().members.length === 2;
-    await replicas.until('the removal', isRemoved);
-    replicas.lose(c);
-    replicas.crash(leader());
-    replicas.add('d', [a.address]);
-    replicas.start();
-    await replicas.allReady();
-    await write(a);
-    expect(a.node?.versionOf('')).toBe(2);
-  });
-
-  it('keeps the older version active if a non-voter joins mid-replacement', async () => {
-    const { replicas, a, c, write, leader } = await replacing();
-    const isRemoved = () => leader().node?.raft?.status().members.length === 2;
-    await replicas.until('the removal', isRemoved);
-    replicas.crash(c);
-    replicas.crash(leader());
-    const worker = replicas.addDisklessWorker('w');
-    replicas.start(replicas.replicas.filter((one) => one !== c));
-    await replicas.until('the diskless worker', () => worker.isReady && a.isReady);
-    await write(a);
-    expect(a.node?.versionOf('')).toBe(1);
-  });
-
-  it('keeps the older version active until an operator removes it', async () => {
-    const { replicas, a, c, write, leader } = await replacing();
-    await replicas.until('its node', () => Boolean(c.node?.raft));
-    replicas.crash(c);
-    await write(a);
-    expect(a.node?.versionOf('')).toBe(1);
-    await replicas.call(leader(), async ({ raft }) => raft?.removeServer('c'));
-    await write(a);
-    expect(a.node?.versionOf('')).toBe(2);
   });
 });

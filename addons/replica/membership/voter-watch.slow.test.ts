@@ -3,7 +3,7 @@ import { Register } from '../../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../../dev/sim/replica/simulated-replicas.ts';
 import { defaultRemoval, findDeadVoter, nextDowntime } from './dead-replicas.ts';
 import { PreferredLeader } from './preferred-leader.ts';
-import { replacedBy, unsafeGrowthError } from './voter-watch.ts';
+import { replacedBy } from './voter-watch.ts';
 
 type Replicas = SimulatedReplicas<Register>;
 
@@ -33,15 +33,17 @@ async function started(all: Replicas): Promise<Replicas> {
   return all;
 }
 
-/** Adds a replica with an accurate gossip view. Replicas a, b and c are the initial voters. */
-function discover(all: Replicas, id: string, left: readonly string[]): void {
+/** Adds a replica with an accurate gossip view. By default, a, b and c are the initial voters. */
+function discover(
+  all: Replicas,
+  id: string,
+  left: readonly string[],
+  initialVoters = ['a', 'b', 'c'],
+): void {
   const others = () => all.replicas.filter((other) => other.id !== id);
-  const initialVoters = ['a', 'b', 'c'];
   all.add(id, null).discover = () => ({
-    expect: initialVoters.includes(id) ? 3 : 0,
+    expect: initialVoters.includes(id) ? initialVoters.length : 0,
     others: () => new Map(others().map((other) => [other.id, other.address])),
-    initialVoters: () =>
-      new Map(initialVoters.filter((other) => other !== id).map((other) => [other, 3])),
     isAlive: (other) => others().some((one) => one.id === other && one.process !== null),
     hasLeft: (other) => left.includes(other),
     members: () =>
@@ -124,6 +126,17 @@ describe('voter removal', () => {
     await all.until('the removal of a', () => membersOf(all, 'b')?.length === 2, 10_000);
   });
 
+  it('keeps as many voters as discover.expect by default', async () => {
+    const all = newReplicas([]);
+    const ids = ['a', 'b', 'c', 'd', 'e'];
+    for (const id of ids) discover(all, id, [], ids);
+    for (const replica of all.replicas) replica.removal = { after: 5000 };
+    await started(all);
+    all.crash(all.get('e'));
+    await all.run(20_000);
+    expect(membersOf(all, 'a')).toEqual(ids);
+  });
+
   it('counts downtime from before the election, but also requires missed polls', () => {
     const round = { elapsedMs: 1000, isAlive: false };
     let downtime = nextDowntime(undefined, { ...round, elapsedMs: 60_000, responded: null });
@@ -137,36 +150,24 @@ describe('voter removal', () => {
 });
 
 describe('cluster growth', () => {
-  it('adds no voter while the first replica could bootstrap a cluster alone', async () => {
+  it('adds no voter while the leader lists only itself in peers', async () => {
     const all = await started(newReplicas(['a']));
     const a = all.get('a');
     for (const id of ['b', 'c']) all.add(id, [a.address]);
     all.start();
     await all.run(3000);
     expect(membersOf(all, 'a')).toEqual(['a']);
-    expect(statusOf(all, 'b')?.waitingFor).toContain('First restart a with all replicas as peers');
+    expect(statusOf(all, 'b')?.waitingFor).toContain('restart a with all replicas as peers');
     all.crash(a);
     a.peers = new Map(all.replicas.map(({ id, address }) => [id, address]));
     await started(all);
     expect(membersOf(all, 'a')).toHaveLength(3);
   });
 
-  it('caps a cluster with three initial voters at five voters, even with concurrent joins', async () => {
-    const all = await started(newReplicas(['a', 'b', 'c']));
-    for (const id of ['d', 'e', 'f']) all.add(id, [all.addressOf('a')]);
-    all.start();
-    await all.run(5000);
-    expect(membersOf(all, 'a')).toHaveLength(5);
-    expect(unsafeGrowthError('f', 6, new Map([['a', 0]]))).toBeNull();
-  });
-
-  it('applies the same limit with discover.expect as with peers', async () => {
-    const all = newReplicas([]);
-    for (const id of ['a', 'b', 'c']) discover(all, id, []);
+  it('lets join-only voters outnumber the initial ones', async () => {
+    const all = await started(newReplicas(['a', 'b']));
+    for (const id of ['c', 'd', 'e']) all.add(id, [all.addressOf('a')]);
     await started(all);
-    for (const id of ['d', 'e', 'f']) discover(all, id, []);
-    all.start();
-    await all.run(3000);
     expect(membersOf(all, 'a')).toHaveLength(5);
   });
 });

@@ -38,6 +38,7 @@ describe('the cluster name', () => {
     const empty = replicas.add('x', ['sim:p']);
     for (const replica of [initialVoter, empty]) replica.clusterName = 'pay';
     replicas.start();
+    await replicas.init(initialVoter);
     await replicas.until('the node of x', () => Boolean(empty.node?.raft));
     replicas.crash(initialVoter);
     const term = empty.node?.raft?.currentTerm();
@@ -61,6 +62,7 @@ it('rejects requests between two clusters with the same name, and logs the confl
   vi.spyOn(replicas.get('a').host, 'newLogger').mockReturnValue({ ...silentLogger, error });
   const other = replicas.add('x', null);
   replicas.start();
+  await replicas.init(other);
   await replicas.allReady();
   for (let round = 0; round < 3; round += 1) {
     const inviting = replicas.call(other, ({ membership }) => membership.join('sim:a', 1000));
