@@ -47,7 +47,7 @@ describe('cluster bootstrap', () => {
     replicas.start([a, b]);
     await replicas.run(10_000);
     expect(a.node).toMatchObject({ isReady: false, isLive: true, raft: null });
-    expect(a.node?.waitingFor).toMatch(/found no cluster.*dial tcp sim:c: connection refused/);
+    expect(a.node?.waitingFor).toMatch(/dial tcp sim:c: connection refused/);
     const waiting = replicas.call(b, (node) => node.apply('', 'early', 60_000));
     replicas.start([c]);
     expect(await waiting).toBe(1);

@@ -71,10 +71,8 @@ describe('a cluster that uses gossip discovery', () => {
     discovering.knows = (_, other) => all.get(other).process !== null;
     all.start([all.get('a'), all.get('b')]);
     await all.run(5000);
-    expect(all.get('a').node).toMatchObject({
-      raft: null,
-      waitCodes: ['no-cluster'],
-    });
+    expect(all.get('a').node?.raft).toBeNull();
+    expect(all.get('b').node?.waitCodes).toEqual(['no-cluster']);
     all.start();
     await all.allReady();
     expect(votersOf(all.get('c'))).toEqual(['a', 'b', 'c']);

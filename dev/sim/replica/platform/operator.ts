@@ -108,8 +108,13 @@ export class Operator {
 
   /** Starts running `init` on a host without data, and gives up on any earlier one. */
   init(host: Host): void {
-    this.#cancelInit?.();
+    this.giveUpOnInit();
     this.#cancelInit = initOnce(host);
+  }
+
+  /** Stops retrying an `init` that has not succeeded. */
+  giveUpOnInit(): void {
+    this.#cancelInit?.();
   }
 
   /** Declares every cluster so far permanently lost. */
