@@ -36,7 +36,8 @@ it('assigns diskless workers an ID and port, and shows only their count in the C
     expect(out).toMatch(/^diskless workers: [12]$/m);
     expect(out).not.toContain('quorate/worker');
   }
-  expect(await quorate('compare', address)).toMatchObject({ code: 0 });
+  const compared = await quorate('compare', address);
+  expect(compared.code, compared.out + compared.err).toBe(0);
   await cluster.stop(leader, follower, other);
   const { out, code } = await quorate('recover', cluster.directories[leader], '--yes');
   expect([code, out.includes('quorate/worker')]).toEqual([0, false]);

@@ -41,12 +41,11 @@ it('applies logLevel to gossip', async () => {
   expect(log()).toMatch(/^\S+ \[ERROR\] memberlist: shown\n$/);
 });
 
-it('applies logLevel to the snapshot store during startup', async () => {
-  const { options, log } = await setUp('OFF');
+it.each(['OFF', 'WARN'] as const)('applies logLevel %s to the snapshot store', async (level) => {
+  const { options, log } = await setUp(level);
   // The snapshot store warns about this directory before the Raft node starts.
   await mkdir(join(options.data, 'snapshots', '1-2-3'), { recursive: true });
   const replica = await startReplica({ ...options, peers: { a: await freeAddress() } });
-  await replica.init();
   await replica.close();
-  expect(log()).toBe('');
+  expect(log()).toMatch(level === 'OFF' ? /^$/ : /snapshot: .*1-2-3/);
 });

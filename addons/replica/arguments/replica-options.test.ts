@@ -53,12 +53,10 @@ async function start(more: object = {}, starter = startReplica): Promise<Replica
   return replica;
 }
 
-/** Like `start`, but listens on a free port and creates the cluster. */
+/** Like `start`, but listens on a free port. */
 async function startOnPort(more: object = {}): Promise<Replica> {
   const stream = await newTCPStreamLayer('127.0.0.1:0', null);
-  const replica = await start({ peers: { a: stream.addr() }, stream, ...more });
-  await replica.init();
-  return replica;
+  return start({ peers: { a: stream.addr() }, stream, ...more });
 }
 
 function errorMatching(code: string, text: string): object {
@@ -161,6 +159,7 @@ describe('replica options', () => {
   it('treats undefined values as omitted', async () => {
     const settings = { ...config, trailingLogs: undefined };
     const replica = await startOnPort({ listen: undefined, config: settings });
+    await replica.init(0);
     await replica.sync(0);
     expect(replica.raft?.reloadableConfig()).toMatchObject({ trailingLogs: 10_240 });
   });
@@ -171,6 +170,7 @@ describe('caller-provided objects', () => {
     const store = newStore();
     const on = { apply: vi.fn() };
     const first = await startOnPort({ store, on });
+    await first.init(0);
     await first.apply('up', 0);
     await first.snapshot();
     await first.close();
@@ -198,6 +198,7 @@ describe('caller-provided objects', () => {
     const machine = new Words();
     const store = newStore();
     const first = await startOnPort({ machine, store });
+    await first.init(0);
     await first.apply('up', 0);
     await first.close();
     await expect(startOnPort({ machine, store })).rejects.toThrow('a replica has used');
@@ -245,6 +246,7 @@ describe('replica methods', () => {
 
   it('returns a copy from status() that is safe to mutate', async () => {
     const replica = await startOnPort();
+    await replica.init(0);
     await replica.sync(0);
     Object.assign(Object(replica.status().members[0]), { id: 'changed' });
     expect(replica.status().members).toMatchObject([{ id: 'a' }]);
