@@ -24,6 +24,8 @@ export const CONFIRM_RESET: AdminRequest<Stopped, null> = {
 };
 
 const MATCH_TIMEOUT_MS = 2000;
+/** How long a follower must be silent to count as stopped, if no request to it has failed yet. */
+const SILENCE_MS = 1000;
 const POLL_INTERVAL_MS = 20;
 
 /** True if a majority of all voters has the entry at `index`, not counting the copy on `id`. */
@@ -34,9 +36,17 @@ function hasMajorityWithout(id: ServerID, leader: NodeStatus, index: number): bo
   return voters.filter((voter) => holders.includes(voter.id)).length > voters.length / 2;
 }
 
+/** True if the leader is in contact with `id`, which the caller may be unable to reach. */
+function isResponding(id: ServerID, leader: NodeStatus): boolean {
+  const follower = leader.followers.find((one) => one.id === id);
+  if (follower === undefined) return id === leader.id;
+  return follower.failure === null && follower.sinceLastContactMs < SILENCE_MS;
+}
+
 /**
  * Handles {@link CONFIRM_RESET} by committing a new barrier. Earlier match indexes prove nothing,
- * because a follower may since have been stopped and reset.
+ * because a follower may since have been stopped and reset. Rejects with `ERR_ID_IN_USE` if the
+ * server is running, which means that the caller has a copy of its data.
  */
 export function confirmResetHandler(target: AdminTarget): Handler {
   return createHandler(CONFIRM_RESET, async ({ clusterID, id }, caller) => {
@@ -47,6 +57,7 @@ export function confirmResetHandler(target: AdminTarget): Handler {
     assertClusterID(before, clusterID);
     const index = await raft.access.barrier(null);
     await raft.access.untilSynced(index);
+    let hasMajority = false;
     for (
       const deadlineMs = clock.monotonicMs() + MATCH_TIMEOUT_MS;
       clock.monotonicMs() < deadlineMs;
@@ -54,9 +65,11 @@ export function confirmResetHandler(target: AdminTarget): Handler {
       const now = target.status();
       if (now.term !== before.term || now.leader !== now.id) throw ErrNotLeader;
       // A configuration appended after the barrier might never commit.
-      if (now.configurationIndex < index && hasMajorityWithout(id, now, index)) return null;
+      hasMajority = now.configurationIndex < index && hasMajorityWithout(id, now, index);
+      if (hasMajority && !isResponding(id, now)) return null;
       await sleep(clock, POLL_INTERVAL_MS);
     }
+    if (hasMajority) throw new RaftError('ERR_ID_IN_USE', `${id} is still running`);
     const text = `without ${id}, fewer than a majority of the voters responded`;
     throw new RaftError('ERR_RESET_REJECTED', `${text}, or the membership has just changed`);
   });

@@ -29,7 +29,7 @@ interface ResetFlags extends ConnectionFlags {
 }
 
 const NEXT_STEP =
-  'before you start this server, make sure that it will not bootstrap a new, empty cluster. ' +
+  'if this server is a Raft node, make sure that it will not bootstrap a new, empty cluster. ' +
   `Continue with the runbook that you are following, or with ${RUNBOOKS.reset}`;
 const IF_LAST_COPY = `if no server has data left, do not start this one yet: follow ${RUNBOOKS.allDataLost}`;
 const OTHER_MAPS = 'if the server has a durableMap outside this directory, rerun with --map';
@@ -125,7 +125,7 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
 
 /** Adds `quorate reset`. */
 export function addReset({ command, terminal }: Program): void {
-  const description = "move a stopped server's data aside, provided that no writes are lost";
+  const description = 'remove a stopped member and move its data aside, if no writes are lost';
   const collect = (value: string, earlier: string[] = []) => [...earlier, value];
   withConnectionFlags(addSubcommand(command, 'reset <dir>', description, 'reset /data'))
     .option('--map <dir>', 'a durableMap outside of the directory; may be repeated', collect)

@@ -85,6 +85,10 @@ async function openStreamLayer(tls: unknown): Promise<StreamLayer> {
  * if the data is intact and its cluster never finished bootstrapping, or with `acceptDataLoss`. See
  * docs/operations/disaster-recovery.md#reset-a-replica-automatically for an example.
  *
+ * A reset that the leader confirms also removes the member, so that the empty replica can join.
+ * After any other reset, a replica that is still a voter waits until you remove it. Reset only the
+ * member's own data: with a copy, this would remove the original if it is stopped.
+ *
  * @experimental
  * @returns rejects without moving anything with `ERR_RESET_REJECTED`, which gives the reason and
  *   remedy; `ERR_STORE_LOCKED` if the replica is running; or `ERR_INVALID_ARGUMENT` or

@@ -45,13 +45,13 @@ async function cluster(names: string) {
   const ids = [leader, ...[...names].filter((id) => id !== leader)];
   const addresses = ids.map((id) => replicas.addressOf(id));
   /** Returns the reason for a successful reset, or "refused: " followed by the error message. */
-  const reset = (store: Store, { id = '', acceptDataLoss = '' } = {}) =>
+  const reset = (store: Store, { id = '', acceptDataLoss = '', at = addresses } = {}) =>
     replicas.asAdminClient(async (stream, clock) => {
       const moveAside = vi.fn();
       const outcome = await resetStore({
         id,
         acceptDataLoss,
-        addresses,
+        addresses: at,
         store,
         moveAside,
         stream,
@@ -72,12 +72,71 @@ async function cluster(names: string) {
         ask(replicas.addressOf(at), CONFIRM_RESET, { clusterID: of, id }, 20_000),
       ),
     );
-  return { replicas, ids, clusterID, reset, stop, confirm };
+  const members = () => raft?.status().members.map(({ id }) => id);
+  return { replicas, ids, clusterID, reset, stop, confirm, members };
 }
 
-it('allows a reset when a majority has the data without this server', async () => {
+it.each([
+  ['voter', true],
+  ['non-voter', false],
+])('removes a %s, even if the reset is repeated, so that it rejoins empty', async (_, isVoter) => {
+  const { replicas, reset, stop, members } = await cluster('ab');
+  const c = Object.assign(replicas.add('c', [replicas.addressOf('a')]), { isVoter });
+  replicas.start();
+  await replicas.allReady();
+  const store = await stop('c');
+  expect(await reset(store)).toContain('without c, which has been removed');
+  expect(await reset(store)).toMatch(/a majority has the data without c$/);
+  expect(members()).toEqual(['a', 'b']);
+  replicas.wipe(c);
+  replicas.start();
+  await replicas.allReady();
+});
+
+it('keeps the data and advises a retry if the removal fails', async () => {
   const { ids, reset, stop } = await cluster('abc');
-  expect(await reset(await stop(ids[1]))).toContain(`a majority has the data without ${ids[1]}`);
+  const store = await stop(ids[1]);
+  const remove = vi.spyOn(Raft.prototype, 'removeServer').mockImplementationOnce(() => {
+    throw new RaftError('ERR_CONFIGURATION_CHANGED', 'configuration changed');
+  });
+  onTestFinished(() => remove.mockRestore());
+  expect(await reset(store)).toMatch(/^refused: .* did not confirm the removal.*repeat the reset/s);
+  expect(await reset(store)).toContain('has been removed');
+});
+
+it('rejects resetting a copy of a running member that only the leader can reach', async () => {
+  const { replicas, ids, clusterID, reset, members } = await cluster('abc');
+  const [leader = '', id = ''] = ids;
+  const outcome = await reset(await storeOf(id, clusterID), { at: [replicas.addressOf(leader)] });
+  expect(outcome).toMatch(/^refused: . is still running.*--copy/s);
+  expect(members()).toContain(id);
+});
+
+it('loses no writes if stopped members return after copies of their data were reset', async () => {
+  const { replicas, ids, reset, stop } = await cluster('abcde');
+  const leader = replicas.get(ids[0] ?? '');
+  const removed = ids.slice(2);
+  for (const id of removed) {
+    expect(await reset(await stop(id))).toContain('has been removed');
+    await replicas.call(leader, (node) => node.apply('', id, 10_000));
+  }
+  const written = leader.machine?.commands;
+  expect(written).toHaveLength(3);
+  // The removed members, a majority of the original cluster, run on their own at first.
+  for (const id of ids.slice(0, 2)) await stop(id);
+  replicas.start(removed.map((id) => replicas.get(id)));
+  await replicas.run(10_000);
+  replicas.start();
+  await replicas.allReady();
+  for (const { machine } of replicas.replicas) expect(machine?.commands).toEqual(written);
+});
+
+it('allows resetting a member whose host has just gone silent', async () => {
+  const { replicas, ids, reset, stop } = await cluster('abc');
+  const [leader = '', id = ''] = ids;
+  replicas.isolate(replicas.get(id));
+  const at = [replicas.addressOf(leader)];
+  expect(await reset(await stop(id), { at })).toContain('has been removed');
 });
 
 it('rejects resetting one of two voters before the leader notices that it is alone', async () => {
@@ -94,12 +153,13 @@ it('rejects resetting either of two stopped servers in a cluster of three', asyn
   }
 });
 
-it('allows resetting two of five servers but not a third', async () => {
+it('allows resetting servers until only two voters remain', async () => {
   const { ids, reset, stop } = await cluster('abcde');
   for (const store of [await stop(ids[1]), await stop(ids[2])]) {
     expect(await reset(store)).toContain('a majority has the data');
   }
-  expect(await reset(await stop(ids[3]))).toMatch(/^refused: no leader/);
+  expect(await reset(await stop(ids[3]))).toContain('a majority has the data');
+  expect(await reset(await stop(ids[4]))).toMatch(/^refused: no leader/);
 });
 
 it('gets no reset confirmation from a stale leader that has lost quorum', async () => {

@@ -69,7 +69,7 @@ export const replicaDatabaseMutants: readonly Mutant[] = [
     name: 'old-code-stages-a-snapshot',
     title: "outdated code stages a newer version's snapshot in the database",
     file: 'addons/replica/commands/replica-snapshots.ts',
-    find: 'if (this.#isTooOldFor(header)) return inMemory.chunks;',
+    find: 'if (this.#isUnsupported(header)) return inMemory.chunks;',
     replace: '',
     search: 'replicas',
     test: 'addons/replica/commands/batches.test.ts',
