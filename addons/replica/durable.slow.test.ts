@@ -243,6 +243,8 @@ describe('a replica with a database', () => {
     replicas.network.heal();
     await apply(3);
     await expectEverywhere([1, 2, 3]);
+    // A replica that is still writing a snapshot cannot be compared.
+    await replicas.run(1000);
     const comparisons = new Map([a, c].map((one) => [one, new Comparisons(STOPPED)]));
     for (const [one, own] of comparisons) {
       await replicas.call(one, async ({ raft }) => raft && own.open(raft, 'x'));

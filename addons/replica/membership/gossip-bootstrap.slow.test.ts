@@ -225,7 +225,8 @@ describe('a cluster that uses gossip discovery', () => {
     const successor = discovering.add('c', 0);
     successor.peers = new Map([['c', 'sim:elsewhere']]);
     all.start([successor]);
-    await all.removeEmptyVoter(successor);
+    // Unlike `quorate members remove`, this does not tell the old process to stop.
+    await all.call(all.get('a'), async ({ raft }) => raft?.removeServer('c'));
     await all.until('the successor', () => successor.isReady);
     old.process?.resume();
     await all.until('the old process to stop', () => old.failure !== null, 3000);

@@ -59,7 +59,7 @@ describe('join', () => {
     await expect(joining).rejects.toThrow('b has not joined yet');
   });
 
-  it('rejects a replica that belongs to, or is bootstrapping, another cluster', async () => {
+  it('rejects a replica that belongs to another cluster, but adds one that waits for init', async () => {
     const { replicas, a } = await startCluster();
     const { replicas: others } = await startCluster(['x']);
     expect(others.replicas).toHaveLength(1);
@@ -73,8 +73,8 @@ describe('join', () => {
     initialVoter.peers = new Map([...initialVoter.peers, ['other', 'sim:other']]);
     replicas.start([initialVoter]);
     await replicas.run(100);
-    const taking = replicas.call(a, (node) => node.membership.join(initialVoter.address, 10_000));
-    await expect(taking).rejects.toThrow('initial is waiting to bootstrap a cluster');
+    await replicas.call(a, (node) => node.membership.join(initialVoter.address, 10_000));
+    expect(initialVoter.node?.clusterID).toBe(a.node?.clusterID);
   });
 });
 

@@ -86,25 +86,25 @@ describe('an untrusted client on the replica port', () => {
     await expect(propose(...Array(60).fill(objects))).rejects.toThrow('before the last command');
   });
 
-  it('cannot remove a running member by impersonating it', async () => {
-    const { replicas, leader, follower, applicant } = await startCluster();
+  it('cannot remove a running non-voter by impersonating it', async () => {
+    const { replicas, leader, applicant } = await startCluster();
+    const { id, address } = Object.assign(replicas.add('d', [leader.address]), { isVoter: false });
+    replicas.start();
+    await replicas.allReady();
     const removing = replicas.asNonMember(async (ask) => {
-      const { process } = Object(await ask(follower.id, RequestKind.Hello));
-      const address = replicas.addressOf(follower.id);
-      await ask(leader.id, RequestKind.Admit, applicant(follower.id, address, process));
+      const { process } = Object(await ask(id, RequestKind.Hello));
+      await ask(leader.id, RequestKind.Admit, applicant(id, address, process));
     });
     await expect(removing).rejects.toMatchObject({ code: 'ERR_ID_IN_USE' });
-    expect(votersOf(leader)).toEqual(IDS);
+    expect(leader.replica?.status().members).toHaveLength(4);
   });
 
-  it('can demote a crashed voter, which regains its vote on restart', async () => {
+  it('cannot remove a crashed voter by requesting admission under its ID', async () => {
     const { replicas, leader, follower, applicant } = await startCluster();
     replicas.crash(follower);
     const request = applicant(follower.id, 'x');
-    await replicas.asNonMember((ask) => ask(leader.id, RequestKind.Admit, request));
-    expect(votersOf(leader)).toHaveLength(2);
-    replicas.start();
-    await replicas.allReady();
+    const removing = replicas.asNonMember((ask) => ask(leader.id, RequestKind.Admit, request));
+    await expect(removing).rejects.toMatchObject({ code: 'ERR_EMPTY_VOTER' });
     expect(votersOf(leader)).toEqual(IDS);
   });
 
@@ -126,12 +126,11 @@ describe('an untrusted client on the replica port', () => {
     const results = await replicas.asNonMember((ask) =>
       Promise.allSettled(applicants.map((each) => ask(leader.id, RequestKind.Join, each))),
     );
-    // Requests arrive in any order. Three initial voters allow two more, which never respond.
+    // Requests arrive in any order, and the applicants never respond.
     const codes = results.map((result) => result.status === 'rejected' && result.reason.code);
     expect(codes.toSorted()).toEqual([
-      ...Array(MAX_CONCURRENT_JOINS - 2).fill('ERR_INVALID_CONFIGURATION'),
       'ERR_RESOURCE_EXHAUSTED',
-      ...Array(2).fill('ERR_SERVER_NOT_READY'),
+      ...Array(MAX_CONCURRENT_JOINS).fill('ERR_SERVER_NOT_READY'),
     ]);
   });
 });
