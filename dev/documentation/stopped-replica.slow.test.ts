@@ -111,7 +111,7 @@ it.each(Object.keys(SERVICES))('exits with code 1 when the replica stops in %s',
   onTestFinished(() => client.close().then(() => layer.close()));
   const address = `127.0.0.1:${port}`;
   const call = (kind: RequestKind, cluster: string, clusterID = '') =>
-    client.call(address, kind, [cluster, clusterID, id], GENEROUS_MS);
+    client.call(address, kind, [cluster, clusterID, id, 0], GENEROUS_MS);
   const { cluster, clusterID } = await waitFor('the replica', async () => {
     const rejection = await call(RequestKind.Hello, '').catch(String);
     const [, cluster = ''] = /got \w+ of cluster "(.+?)"/.exec(String(rejection)) ?? [];

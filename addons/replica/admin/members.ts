@@ -48,8 +48,9 @@ export function replicaChangeHandler(options: ChangeOptions, target: AdminTarget
       const text = `expected add or remove, got ${change.action}: set the replica's voter option instead`;
       throw new RaftError('ERR_INVALID_ARGUMENT', text);
     }
-    await raft.removeServer(change.id, change.configurationIndex, ENQUEUE_TIMEOUT_MS);
-    await options.membership.dismiss(change, ENQUEUE_TIMEOUT_MS).catch((error: unknown) => {
+    const index = change.configurationIndex;
+    await raft.removeServer(change.id, index, ENQUEUE_TIMEOUT_MS);
+    await options.membership.dismiss(change, index, ENQUEUE_TIMEOUT_MS).catch((error: unknown) => {
       throw wrapError('ERR_ABORTED', `${change.id} was told to stop`, error);
     });
   });

@@ -9,7 +9,7 @@ import type { PhaseSettings } from './phase-types.ts';
 import { type WaitReason, waitReason, withErrors } from './wait-reason.ts';
 
 /** What an empty replica has learned about the others in one round. */
-interface Survey {
+interface Round {
   readonly settings: Pick<PhaseSettings, 'id' | 'peers' | 'expect'>;
   readonly responses: Introductions;
   readonly gossip: GossipView | null;
@@ -21,13 +21,13 @@ export function initRefusal(reason: string): RaftError {
 }
 
 /** Returns the error that ends an `init` because a cluster exists or is being created, if any. */
-export function whyInitFails(survey: Survey): RaftError | null {
-  const { settings, responses } = survey;
+export function whyInitFails(round: Round): RaftError | null {
+  const { settings, responses } = round;
   const [member] = membersIn(responses);
   if (member !== undefined) return initRefusal(`${member.id} already belongs to one`);
   const rival = respondersIn(responses).find((one) => one.isInitializing && one.id < settings.id);
   if (rival !== undefined) return initRefusal(`init is already running on ${rival.id}`);
-  const remembered = describeRememberedMembers(survey);
+  const remembered = describeRememberedMembers(round);
   return remembered === null ? null : initRefusal(remembered);
 }
 
@@ -35,11 +35,11 @@ export function whyInitFails(survey: Survey): RaftError | null {
  * Returns what an `init` is still waiting for, or `null` if it can create the cluster. A replica
  * that does not respond may hold the data of an existing one.
  */
-export function whyInitWaits(survey: Survey): WaitReason | null {
-  const { settings, responses } = survey;
+export function whyInitWaits(round: Round): WaitReason | null {
+  const { settings, responses } = round;
   const { id, peers, expect } = settings;
   const responders = respondersIn(responses);
-  const waitFor = (what: string) => withCauses(waitReason(`init is waiting for ${what}`), survey);
+  const waitFor = (what: string) => withCauses(waitReason(`init is waiting for ${what}`), round);
   const missing = [...peers.keys()].filter(
     (peer) => peer !== id && !responders.some((one) => one.id === peer),
   );
@@ -62,12 +62,12 @@ export function whyInitWaits(survey: Survey): WaitReason | null {
 }
 
 /** The wait reason of an empty initial voter that cannot reach any member. */
-export function waitingForCluster(survey: Survey): WaitReason {
+export function waitingForCluster(round: Round): WaitReason {
   const reason = waitReason('this replica has no data, and found no cluster', 'no-cluster');
-  const { text, codes } = withCauses(reason, survey);
-  const remembered = describeRememberedMembers(survey);
+  const { text, codes } = withCauses(reason, round);
+  const remembered = describeRememberedMembers(round);
   if (remembered !== null) return waitReason(`${text}: ${remembered}`, ...codes);
-  const { peers } = survey.settings;
+  const { peers } = round.settings;
   const [firstID = ''] = [...peers.keys()].sort();
   return waitReason(
     `${text}. If the cluster already exists, check the data path, the mount and the network. ` +
@@ -77,7 +77,7 @@ export function waitingForCluster(survey: Survey): WaitReason {
 }
 
 /** Lost members are indistinguishable from partitioned ones, so an operator must decide. */
-function describeRememberedMembers({ responses, gossip }: Survey): string | null {
+function describeRememberedMembers({ responses, gossip }: Round): string | null {
   const responded = new Set(respondersIn(responses).map(({ id }) => id));
   const names = gossip?.members.flatMap(({ id }) => (responded.has(id) ? [] : id)) ?? [];
   if (names.length === 0) return null;
@@ -91,7 +91,7 @@ function describeRememberedMembers({ responses, gossip }: Survey): string | null
  * Appends the errors of a round. By default, Kubernetes publishes a pod's name only once it is
  * ready, but a replica becomes ready only after reaching its peers by name.
  */
-function withCauses(reason: WaitReason, { responses, gossip }: Survey): WaitReason {
+function withCauses(reason: WaitReason, { responses, gossip }: Round): WaitReason {
   const errors = [...responses.values()].filter(isError);
   const { text, codes } = withErrors(reason, [...errors, gossip?.lastError]);
   const hint = errors.some((error) => hasCause(error, ['ENOTFOUND', 'EAI_AGAIN']))

@@ -74,6 +74,7 @@ export class MembershipChanges {
   /** See `Replica.leave`. */
   async leave(address: ServerAddress, timeout: Timeout): Promise<void> {
     const { peerRequests, node } = this.#options;
+    const index = node.raft?.getConfiguration().index() ?? 0;
     const members = node.raft?.getConfiguration().configuration();
     const server = members?.servers.find((known) => known.address === address);
     if (members === undefined || server === undefined) {
@@ -85,7 +86,7 @@ export class MembershipChanges {
     }
     if (address === peerRequests.address) return this.#removeSelf(server, timeout);
     await this.#remove(server, timeout);
-    await this.dismiss(server, timeout);
+    await this.dismiss(server, index, timeout);
   }
 
   /** Removes this replica if it is a diskless worker, whose ID is never reused. Never rejects. */
@@ -99,9 +100,17 @@ export class MembershipChanges {
    * Stops another replica that was just removed. Non-voters and replicas with `discover` rejoin
    * automatically, so the replica is told to stop and then removed again, in case it rejoined in
    * between. A replica that does not respond is assumed to be down.
+   *
+   * @param index the index of the configuration from which it was removed
    */
-  async dismiss(server: Pick<Server, 'id' | 'address'>, timeout: Timeout): Promise<void> {
-    const wasNotified = await this.#options.peerRequests.tellToLeave(server).catch(() => false);
+  async dismiss(
+    server: Pick<Server, 'id' | 'address'>,
+    index: number,
+    timeout: Timeout,
+  ): Promise<void> {
+    const wasNotified = await this.#options.peerRequests
+      .tellToLeave(server, index)
+      .catch(() => false);
     if (wasNotified) await this.#remove(server, timeout);
   }
 

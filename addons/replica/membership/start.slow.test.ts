@@ -173,6 +173,20 @@ describe('an empty replica', () => {
     expect(c.machine?.commands).toHaveLength(1);
   });
 
+  it('keeps running if the notice of that removal arrives after it has joined', async () => {
+    const { replicas, leader } = await startCluster('abc');
+    const c = replicas.get('c');
+    const index = leader().node?.raft?.getConfiguration().index() ?? 0;
+    replicas.wipe(c);
+    replicas.start();
+    await replicas.removeEmptyVoter(c);
+    await replicas.allReady();
+    const member = { id: 'c', address: c.address };
+    await replicas.call(leader(), ({ membership }) => membership.dismiss(member, index, 5000));
+    await replicas.run(1000);
+    expect(c.isReady).toBe(true);
+  });
+
   it("is refused without waiting for a probe of the voter's old address", async () => {
     const { replicas, leader } = await startCluster('abc');
     replicas.get('c').process?.pause();

@@ -126,9 +126,9 @@ export class PeerRequests {
     );
   }
 
-  /** Tells a replica that it was permanently removed. */
-  async tellToLeave({ id, address }: Member): Promise<boolean> {
-    await this.#send({ id, address }, RequestKind.Leave, []);
+  /** Tells a replica that it was permanently removed from the configuration at `index`. */
+  async tellToLeave({ id, address }: Member, index: number): Promise<boolean> {
+    await this.#send({ id, address }, RequestKind.Leave, [index]);
     return true;
   }
 

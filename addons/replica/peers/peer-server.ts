@@ -17,6 +17,7 @@ import {
   parseApplicant,
   parseEntries,
   parseHealth,
+  parseIndex,
   parseMember,
   parseText,
 } from './peer-bodies.ts';
@@ -31,7 +32,7 @@ interface PeerServerOptions
   extends Pick<RunnerParts, 'id' | 'cluster' | 'layer' | 'logger' | 'limits'> {
   readonly clock: Clock;
   readonly node: Readonly<LocalNode>;
-  readonly phases: Pick<Phases, 'invite'>;
+  readonly phases: Pick<Phases, 'invite' | 'admittedIndex'>;
   readonly joining: Pick<Joining, 'introduce'>;
   readonly jobs: Pick<Jobs, 'pendingTick'>;
   readonly admin: AdminServer;
@@ -93,7 +94,10 @@ export class PeerServer {
     if (kind === RequestKind.Invite) phases.invite(parseText(item));
     if (kind === RequestKind.Invite || kind === RequestKind.Hello) return joining.introduce();
     // An empty replica is not a member yet, so no cluster can have removed it.
-    if (kind === RequestKind.Leave && clusterID === this.#clusterID) return this.#options.removed();
+    if (kind === RequestKind.Leave && clusterID === this.#clusterID) {
+      if (phases.admittedIndex <= parseIndex(item)) return this.#options.removed();
+      throw new RaftError('ERR_NOT_MEMBER', 'this replica replaces the member that was removed');
+    }
     const { duties } = node;
     if (duties === null) throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
     switch (kind) {
