@@ -143,6 +143,21 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     'AT RISK too-few-voters:',
     { b: { replica: { ...REPLICA, expectedVoters: 4 } } },
   ],
+  'two more voters than a replica expects': [
+    {},
+    'AT RISK too-many-voters:b',
+    { b: { replica: { ...REPLICA, expectedVoters: 1, peers: [] } } },
+  ],
+  'one extra voter during a rolling update': [
+    {},
+    'HEALTHY',
+    { b: { replica: { ...REPLICA, expectedVoters: 2, peers: [] } } },
+  ],
+  'peers that list a minority': [
+    {},
+    'AT RISK too-many-voters:b',
+    { b: { replica: { ...REPLICA, expectedVoters: 1, peers: MEMBERS.slice(1, 2) } } },
+  ],
   'a disk that will be full in 30 minutes': [
     {},
     'AT RISK disk-low:b',
@@ -380,7 +395,7 @@ it('leaves the steps of a recovery to the runbook', () => {
 
 it('advises checking the path of an empty replica, but a new ID for an empty Raft node', () => {
   expect(adviceOf({ c: NO_DATA })).toMatch(
-    /^check the ID, data path and mount of c.*\nonly if its data is gone for good.*members remove/,
+    /^check the ID, data path and mount of c.*\nonly if its data is permanently lost.*members remove/,
   );
   const replace = /if c ever had data, stop it, and follow \S+#a-disk-is-lost\n.*new ID/;
   const changes = { all: RAFT_NODE, c: EMPTY_RAFT_NODE };

@@ -104,7 +104,7 @@ function emptyVoter({ leader }: ClusterView, id: string): Problem {
   const advice = [step(check, ['start-with-data'], [id])];
   if (leader !== null) {
     const remove = cliInvocation('members', 'remove', leader.address, id);
-    const text = `only if its data is gone for good, run ${remove}. It then joins again`;
+    const text = `only if its data is permanently lost, run ${remove}. It then joins again`;
     advice.push(step(`${text}: see ${RUNBOOKS.lostDisk}`, ['remove'], [id]));
   }
   return { code: 'server-empty', cause: `${id} is a voter, but has no data.`, advice };

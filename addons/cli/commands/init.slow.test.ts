@@ -15,6 +15,9 @@ vi.mock('../../../transport/stream/socket-address.ts', { spy: true });
 
 it('creates a cluster once, with the command that status suggests', async () => {
   const cluster = await waitingReplicas();
+  await waitFor('a wait reason', async () =>
+    INITIAL_VOTERS.every((id) => cluster.server(id).replica.status().waitingFor !== null),
+  );
   const { out } = await quorate('status', cluster.addresses.b);
   const [, address = ''] = /quorate\s+init\s+([\d.:]+)/.exec(out) ?? [];
   expect(await quorate('init', address)).toMatchObject({ code: 0, out: 'ok: created the cluster' });
