@@ -1,6 +1,6 @@
 /**
  * The high-level API for running a replicated service. {@link startReplica} sets up a Raft node
- * with its storage and transport, and bootstraps or joins a cluster. Every replica holds a full
+ * with its storage and transport, and manages its membership. Every replica holds a full
  * copy of the state and accepts writes, which it forwards to the leader.
  *
  * Provide your own state machine, or use {@link replicatedMap} or {@link durableMap}. Replicas also

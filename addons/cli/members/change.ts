@@ -89,10 +89,7 @@ export async function changeMembers(
   prompter.print(`done: ${describeMembership(await perform(session, plan), id)}`);
   if (action !== 'remove') return;
   const advice = isReplica
-    ? [
-        `unless you want ${id} back, keep it stopped: a restarted replica tries to rejoin`,
-        `if ${id} rejoins with an empty directory, destroy its original one. Starting that later can lose writes`,
-      ]
+    ? [`unless you want ${id} back, keep it stopped: a restarted replica tries to rejoin`]
     : [`stop ${id} if it is still running, and keep it stopped`, NEW_ID_ADVICE];
   for (const one of advice) prompter.print(labelAdvice(one));
 }

@@ -53,8 +53,8 @@ export class UpgradeCluster {
     const ids = Object.keys(this.#kinds);
     for (const id of ids) if (this.#kinds[id] !== 'holder') this.#peers[id] = await freeAddress();
     const started = ids.map((id) => this.#start(id, build));
-    const founder = ids.find((id) => this.#kinds[id] === 'replica');
-    await Promise.all([...started, founder && this.#request(founder, 'init')]);
+    const first = ids.find((id) => this.#kinds[id] === 'replica');
+    await Promise.all([...started, first && this.#request(first, 'init')]);
   }
 
   /** Restarts a member on the given build and transfers leadership to it. */

@@ -60,7 +60,7 @@ export async function removeMember(leader: Host, { id, world, random }: Host): P
   return !(result instanceof Error);
 }
 
-/** Removes the member whose data this host has lost for good, once the leader refuses the host. */
+/** Removes the member whose data this host has permanently lost, once the leader refuses the host. */
 export function removeLostVoter(cluster: Replicas, host: Host): void {
   const { disk, world } = host;
   const poll = async (): Promise<void> => {

@@ -70,7 +70,7 @@ function manifestToRejoin({ site, hosts }: Operator, lost: Host): Manifest {
   return { peers: [...new Set([lost, ...hosts].map(({ id }) => id))].sort() };
 }
 
-/** Starts a new machine in place of one whose data is gone for good. */
+/** Starts a new machine in place of one whose data is permanently lost. */
 function addSuccessor(operator: Operator, lost: Host, id: ServerID): Host {
   const host = operator.add(id, manifestToRejoin(operator, lost));
   removeLostVoter(operator.site.service.cluster, host);
