@@ -38,6 +38,11 @@ export async function useWrongPath(fleet: Fleet, chosen: Host): Promise<void> {
   const { service, until, count } = operator.site;
   const scope = oneOf(operator.random, ['one', 'rolling', 'rolling', 'all']);
   const waitMs = oneOf(operator.random, ROLLOUT_WAITS_MS);
+  // Most deployments begin on a healthy cluster, which other random steps rarely leave behind.
+  if (operator.chance(0.7)) {
+    for (const host of [...fleet.stopped]) fleet.start(host);
+    await until(() => fleet.all.every(isServingRequests), waitMs);
+  }
   const wasProtected = mustRefuseAll(fleet);
   const moves: (readonly [right: Host, wrong: Host])[] = [];
   count(`wrong paths (${scope})`);
