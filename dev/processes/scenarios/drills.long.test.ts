@@ -39,7 +39,7 @@ it('diagnoses and recovers from losing two of three disks', async () => {
   await keysOf(drill.cluster, 'a');
   await Promise.all([drill.loseDisk('b'), drill.loseDisk('c')]);
   await drill.cluster.start('b');
-  const output = await drill.waitForStatus(/^DOWN .*b is running, but its data directory is empty/);
+  const output = await drill.waitForStatus(/^DOWN .*b is a voter, but has no data/);
   expect((await drill.quorate('status', drill.address('a'))).code).toBe(3);
   expect(output).toMatch(/recover from a.*#recovering-from-quorum-loss/);
   await drill.cluster.stop('a', 'SIGTERM');
