@@ -114,7 +114,7 @@ describe('RequestServer with invalid input', () => {
     [
       'with a newer protocol version',
       [PROTOCOL_HEADER, PROTOCOL_VERSION + 1],
-      'expected version 2',
+      `expected version ${PROTOCOL_VERSION}`,
     ],
     ['that is too large', [PROTOCOL_HEADER, PROTOCOL_VERSION, ...frame], 'at most 1000 bytes'],
     ['without a body', [PROTOCOL_HEADER, PROTOCOL_VERSION, 0, 0, 0, 5, 0, 0, 0, 1, 1], 'bytes'],

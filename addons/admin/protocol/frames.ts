@@ -10,7 +10,7 @@ export const PROTOCOL_HEADER = 0x71;
 /** The lowest admin request kind. Lower kinds are replica-to-replica requests. */
 export const FIRST_ADMIN_KIND = 32;
 /** The byte that follows {@link PROTOCOL_HEADER}. */
-export const PROTOCOL_VERSION = 2;
+export const PROTOCOL_VERSION = 3;
 
 /** Response frame kinds. */
 export const ResponseKind = Object.freeze({ Result: 0, Error: 255 } as const);
@@ -43,7 +43,7 @@ const HTTP = 0x48_54_54_50;
  */
 const BODY_LIMITS: ValueLimits = { maxDepth: 4, maxElements: 16_384 };
 
-/** The response size limit: an introduction lists the IDs and addresses of up to 1,000 peers. */
+/** The response size limit: a status lists the IDs and addresses of up to 1,000 members. */
 export const MAX_RESPONSE_BYTES = 2 * 1024 * 1024;
 const MAX_ERROR_LENGTH = 1000;
 
