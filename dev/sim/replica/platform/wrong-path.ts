@@ -6,8 +6,10 @@ import { isServingRequests } from '../faults.ts';
 import type { Fleet } from './fleet.ts';
 import { type Host, storedClusterID } from './service.ts';
 
-/** How long a rollout waits for a replica. The second exceeds the timeout for automatic removal. */
+/** How long a rollout waits for a replica. */
 const ROLLOUT_WAITS_MS = [2000, 15_000] as const;
+/** Long enough for gossip to declare a replica dead, and for the leader to remove it. */
+const SLOW_RESTART_MS = 20_000;
 const MAX_CORRECTION_DELAY_MS = 4000;
 
 /**
@@ -35,7 +37,7 @@ function switchDirectory(fleet: Fleet, from: Host, to: Host): void {
 /** Moves one replica or all of them to an empty directory and back, at once or one at a time. */
 export async function useWrongPath(fleet: Fleet, chosen: Host): Promise<void> {
   const { operator } = fleet;
-  const { service, until, count } = operator.site;
+  const { service, until, count, usesGossip } = operator.site;
   const scope = oneOf(operator.random, ['one', 'rolling', 'rolling', 'all']);
   const waitMs = oneOf(operator.random, ROLLOUT_WAITS_MS);
   // Most deployments begin on a healthy cluster, which other random steps rarely leave behind.
@@ -44,9 +46,12 @@ export async function useWrongPath(fleet: Fleet, chosen: Host): Promise<void> {
     await until(() => fleet.all.every(isServingRequests), waitMs);
   }
   const wasProtected = mustRefuseAll(fleet);
+  const isSlow = usesGossip && scope !== 'all' && operator.chance(0.5);
   const moves: (readonly [right: Host, wrong: Host])[] = [];
   count(`wrong paths (${scope})`);
   for (const right of scope === 'one' ? [chosen] : operator.shuffled(fleet.all)) {
+    fleet.stop(right);
+    if (isSlow) await until(() => false, SLOW_RESTART_MS);
     const wrong = operator.provision(right.id, service.manifestOf(right));
     switchDirectory(fleet, right, wrong);
     moves.push([right, wrong]);
