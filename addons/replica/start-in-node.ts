@@ -1,4 +1,5 @@
 import { hostname } from 'node:os';
+import { resolve } from 'node:path';
 import { pid } from 'node:process';
 import { invalidConfig } from '../../internal/checks.ts';
 import { newDefaultLogger } from '../../internal/log/default-logger.ts';
@@ -26,6 +27,7 @@ import type { Replica } from './replica.ts';
 
 const node: Platform = {
   isVoter: true,
+  absolutePath: resolve,
   config: () => ({}),
   newWorkerName: () => `${hostname()}-${pid}-${randomName(systemRandom)}`,
   async openStore({ id = '', data, skipPageChecks }) {
