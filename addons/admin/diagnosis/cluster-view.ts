@@ -130,8 +130,20 @@ function leaderClaim(
     .toSorted((one, other) => other.term - one.term)[0];
 }
 
+/** Returns the empty servers whose ID is in use by a server with data at another address. */
+export function emptyDuplicates(survey: StatusResponses): QueriedServer[] {
+  const withData = statusesOf(survey).filter(({ hasData }) => hasData);
+  return survey.servers.filter(({ id, response }) => {
+    const status = statusIn(response);
+    if (status === null || status.hasData || status.id !== id) return false;
+    return withData.some((one) => one.id === id && one.address !== status.address);
+  });
+}
+
 /** A server may be queried twice: at the operator's address for it, and at its configured one. */
-function findQueryResult({ servers }: StatusResponses, member: Server): QueriedServer | undefined {
+function findQueryResult(survey: StatusResponses, member: Server): QueriedServer | undefined {
+  const duplicates = emptyDuplicates(survey);
+  const servers = survey.servers.filter((one) => !duplicates.includes(one));
   return (
     servers.find(
       ({ id, response }) => [member.id, ''].includes(id) && idIn(response) === member.id,

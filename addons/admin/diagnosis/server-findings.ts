@@ -92,7 +92,7 @@ function connectionRejected(server: ServerView): Problem {
 function joinAdvice(leader: ServerView, { id }: ServerView): Step {
   const check = `check the network between ${id} and ${leader.id}, and read the log of ${id}`;
   return step(
-    `wait: it joins automatically. If this persists, ${check}`,
+    `wait: it joins automatically. If this persists, fix any cause named above, ${check}`,
     ['check-links', 'inspect'],
     [id, leader.id],
   );

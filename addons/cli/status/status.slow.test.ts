@@ -130,3 +130,10 @@ it('rejects an argument that is neither an address nor a directory', async () =>
   );
   expect(await quorate('status', 'nowhere')).toEqual({ code: 2, out: '', err });
 });
+
+it('does not advise removing a running voter when an empty replica has its ID', async () => {
+  const cluster = await replicaCluster((id) => (id === 'd' ? { id: 'c' } : {}));
+  await cluster.start('d');
+  const { out } = await waitForOutput(cluster.addresses.d, /Do\s+not\s+remove\s+c|EMPTY/);
+  expect(out).not.toMatch('EMPTY');
+});
