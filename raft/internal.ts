@@ -9,7 +9,7 @@ export { readStoppedLog } from './access.ts';
 export { BatchApplyError, isEntryName, nameOfEntry } from './apply-failure.ts';
 export { assertServerName, checkComponents, SYNC_METHODS } from './arguments.ts';
 export { storesHaveState } from './bootstrap.ts';
-export { clockOf, loggerOf, randomOf } from './config.ts';
+export { clockOf, loggerOf } from './config.ts';
 export {
   hasVote,
   inConfiguration,
