@@ -20,17 +20,6 @@ function evaluate<T>(cwd: string, program: string): T {
   return JSON.parse(execFileSync(process.execPath, args, { cwd, encoding: 'utf8' }));
 }
 
-/** Measures the CPU time of an import in a new process. */
-export function importTimeMs(folder: string, specifier: string): number {
-  const program = `
-    const before = process.cpuUsage();
-    await import('${specifier}');
-    const { user, system } = process.cpuUsage(before);
-    console.log((user + system) / 1000);
-  `;
-  return evaluate(folder, program);
-}
-
 /** Throws if a subpath eagerly loads a lazy module, or if bundling renamed one of its exports. */
 export function checkImport(folder: string, specifier: string): void {
   const program = `
