@@ -30,6 +30,18 @@ const ISOLATED = [
   'internal/msgpack/codec.test.ts',
   'store/indexeddb/{conformance,indexeddb-store}.test.ts',
 ];
+/** Slow tests share them too, except these, which replace modules or change the whole process. */
+const SLOW_ISOLATED = [
+  'addons/cli/backup/bulk-writes.slow.test.ts',
+  'addons/cli/commands/init.slow.test.ts',
+  'addons/cli/survey/{connection,permissions}.slow.test.ts',
+  'addons/replica/commands/prerelease-data.slow.test.ts',
+  'addons/replica/events/listeners.slow.test.ts',
+  'addons/replica/log-level.slow.test.ts',
+  'addons/replica/map/disk/durable-map-machine.slow.test.ts',
+  'examples/{monitoring,raft-kv}/*.slow.test.ts',
+  'worker/*.slow.test.ts',
+];
 
 interface ProjectOptions {
   exclude?: string[];
@@ -121,7 +133,8 @@ export default defineConfig({
       project('unit-isolated', ISOLATED),
       project('integration', INTEGRATION),
       project('lint', LINT, { isolate: false }),
-      project('slow', SLOW, { minutes: 5 }),
+      project('slow', SLOW, { exclude: SLOW_ISOLATED, isolate: false, minutes: 5 }),
+      project('slow-isolated', SLOW_ISOLATED, { minutes: 5 }),
       project('long', LONG, { minutes: 15 }),
     ],
   },
