@@ -53,4 +53,5 @@ jobs:
           store/lmdb/corrupt-pages store/lmdb/lmdb-check transport/conformance
           transport/stream/handshake-gate transport/stream/member-credentials
           transport/stream/tls-options
+      - run: npx vitest run --project=long addons/replica/backup/
       - run: npm run pack:check

@@ -72,7 +72,7 @@ export const replicaLockMutants: readonly Mutant[] = [
     find: 'await this.#applyRecord(command, timeoutMs)',
     replace: 'await this.#apply(command, timeoutMs)',
     search: 'workers',
-    test: 'addons/replica/membership/diskless-workers.slow.test.ts',
+    test: 'addons/replica/membership/diskless-workers.long.test.ts',
   },
   {
     name: 'released-token-still-fences',

@@ -54,6 +54,6 @@ export const replicaMembershipMutants: readonly Mutant[] = [
     find: 'ms >= after && missed >= MISSED_ROUNDS',
     replace: 'ms >= after && missed < 0',
     search: 'platform',
-    test: 'addons/replica/membership/gossip-bootstrap.slow.test.ts',
+    test: 'addons/replica/membership/gossip-bootstrap.long.test.ts',
   },
 ];

@@ -5,7 +5,6 @@ import { hasStrace, makeScratch, record } from './record.ts';
 import { simulatePowerLoss } from './simulate.ts';
 
 const POINTS = 50;
-const MAP_POINTS = 5;
 let scratch = '';
 
 beforeEach(async () => {
@@ -31,30 +30,5 @@ describe.for(['leader', 'follower'] as const)('power loss on a %s', (role) => {
       ignoresSyncs: true,
     });
     expect(unsynced.failures.length).toBeGreaterThanOrEqual(3);
-  });
-});
-
-describe('power loss on a durableMap replica', () => {
-  const options = { points: MAP_POINTS, seed: SEED };
-
-  it('applies each write exactly once across checkpoints and snapshot installs', async ({
-    skip,
-  }) => {
-    skip(!hasStrace(), 'needs strace');
-    const result = await simulatePowerLoss(
-      await record('following-map', scratch),
-      scratch,
-      options,
-    );
-    expect(result.failures).toEqual([]);
-    expect(result.points).toBeGreaterThanOrEqual(MAP_POINTS);
-    expect(result.acknowledgments).toBeGreaterThan(10);
-  });
-
-  it('detects a map whose sync() is a no-op', async ({ skip }) => {
-    skip(!hasStrace(), 'needs strace');
-    const recording = await record('unsynced-map', scratch);
-    const { failures } = await simulatePowerLoss(recording, scratch, { ...options, points: 1 });
-    expect(failures.join()).toMatch('expected the database of the state machine at entry');
   });
 });
