@@ -30,19 +30,24 @@ is_empty_voter() {
     <<<"$2" >/dev/null
 }
 
-# can_delete_volume POD OTHER_PODS: the cluster already does without an empty voter. That one need
-# not wait for the others, some of which an unfinished procedure may have stopped.
+# can_delete_volume POD OTHER_PODS: an empty voter does not contribute to the quorum, so it need not
+# wait for the other pods. An unfinished procedure may have stopped some of them.
 can_delete_volume() {
   local report
-  if report=$(status_json "$1") && is_empty_voter "$1" "$report"; then return 0; fi
+  if report=$(status_json "$1") && is_empty_voter "$1" "$report"; then
+    check 'input | .findings[] | select(.code | IN("committed-conflict", "two-clusters", "two-leaders")).cause' \
+      <<<"$report"
+    return
+  fi
   if contains "$held" "$1"; then are_serving_without_held "$2" strict; else are_serving "$2" strict; fi
 }
 
 # A new volume would not help a replica that ignores its volume.
 require_correct_path() {
-  local report
+  local report entry
   report=$(status_json "$1") && is_empty_voter "$1" "$report" || return 0
-  [[ -z $(last_entry "$1" 2>/dev/null) ]] ||
+  entry=$(last_entry "$1") || fail "$1 runs without data, and $DATA_DIR on its volume cannot be read."
+  [[ -z $entry ]] ||
     fail "$1 runs without data, although its volume has data in $DATA_DIR. Make the image use" \
       'DATA_DIR, and apply it with upgrade.sh.'
 }
