@@ -14,8 +14,20 @@ export interface OpenOperation {
   denied(): void;
 }
 
+/** Replaces the whole state with `contents`. */
+interface RestoreInput {
+  readonly op: 'restore';
+  readonly contents: ReadonlyMap<string, string>;
+}
+
+/** Returns the effect of a restore on one key. */
+function asWrite({ contents }: RestoreInput, key: string): KeyValueInput {
+  const value = contents.get(key);
+  return value === undefined ? { op: 'delete', key } : { op: 'set', key, value };
+}
+
 interface Entry {
-  readonly input: KeyValueInput;
+  readonly input: KeyValueInput | RestoreInput;
   readonly calledAt: number;
   result: { readonly at: number; readonly output: KeyValueOutput } | null;
   denied: boolean;
@@ -35,7 +47,7 @@ export class ClientHistory {
   #logicalTime = 0;
 
   /** Records an invocation. If it never gets a response, its outcome is unknown. */
-  begin(input: KeyValueInput): OpenOperation {
+  begin(input: KeyValueInput | RestoreInput): OpenOperation {
     this.#logicalTime += 1;
     const entry: Entry = { input, calledAt: this.#logicalTime, result: null, denied: false };
     this.#entries.push(entry);
@@ -50,11 +62,19 @@ export class ClientHistory {
     };
   }
 
-  /** The operations that may have taken effect. Reads without a response are omitted. */
+  /**
+   * The operations that may have taken effect. Reads without a response are omitted. Keys are
+   * checked separately, so a restore appears as a write to every key.
+   */
   get operations(): readonly KeyValueOperation[] {
-    return this.#entries.filter(
+    const entries = this.#entries.filter(
       ({ input, result, denied }) => !denied && !(input.op === 'get' && result === null),
     );
+    const keys = new Set(entries.flatMap(({ input }) => (input.op === 'restore' ? [] : input.key)));
+    return entries.flatMap(({ input, calledAt, result }) => {
+      if (input.op !== 'restore') return { input, calledAt, result };
+      return Array.from(keys, (key) => ({ input: asWrite(input, key), calledAt, result }));
+    });
   }
 
   /** Checks whether the history is linearizable. */

@@ -39,6 +39,16 @@ function leadWithoutC(fixture: CheckerFixture): void {
   fixture.step('a');
 }
 
+/** Elects `a` in term 2, with a gap between its log and the entry that holds its configuration. */
+function electAfterGap(fixture: CheckerFixture): void {
+  for (const id of ['a', 'b']) fixture.vote(id, 2, 'a');
+  for (const id of ['a', 'b']) {
+    fixture.snapshot(id, 5, 1);
+    fixture.store(id, noop(6, 2));
+  }
+  fixture.step('a', { role: RaftState.Leader, term: 2, last: 6 });
+}
+
 const withoutA = new Configuration(members.servers.filter(({ id }) => id !== 'a'));
 
 /** Recovers the cluster from a, which sends the new cluster ID. Then `id` sends the old one. */
@@ -188,6 +198,30 @@ const scenarios: Scenarios = {
       const servers = members.servers.slice(0, 2);
       fixture.store('b', noop(2, 2), configurationEntry(3, 2, servers));
       fixture.step('b', { servers: new Configuration(servers), serversAt: 3, last: 3 });
+    },
+  ),
+
+  'accepts removing one voter after a log gap': passes((fixture) => {
+    electAfterGap(fixture);
+    fixture.acknowledge('b', 2, 6);
+    fixture.step('a', { commit: 6 });
+    fixture.store('a', configurationEntry(7, 2, withoutC.servers));
+    fixture.step('a', { servers: withoutC, serversAt: 7, last: 7 });
+  }),
+
+  'rejects removing two voters after a log gap': breaks('one-server-at-a-time', (fixture) => {
+    electAfterGap(fixture);
+    fixture.acknowledge('b', 2, 6);
+    fixture.step('a', { commit: 6 });
+    fixture.store('a', configurationEntry(7, 2, members.servers.slice(0, 1)));
+  }),
+
+  'rejects a change after a log gap before the leader has committed in its term': breaks(
+    'one-server-at-a-time',
+    (fixture) => {
+      electAfterGap(fixture);
+      fixture.store('a', configurationEntry(7, 2, withoutC.servers));
+      fixture.step('a', { servers: withoutC, serversAt: 7, last: 7 });
     },
   ),
 

@@ -14,14 +14,15 @@ function searchWithRestores(durationMs: number): RaftSearch {
 }
 
 it('totals the exemptions of its runs by name', async () => {
-  const search = searchWithRestores(3000);
+  const profile = { restoreBlockMs: 10, restoreGraceMs: 5, neighbors: 0, spares: 0 };
+  const search = new RaftSearch({ nodes: 1, durationMs: 1, faults: [], profile }, null);
   expect(search.describe()).toContain('exemptions: none');
   for (const seed of [1, 2]) expect(await search.run(seed)).toBeNull();
-  expect(search.describe()).toContain('history-with-restores 2');
+  expect(search.describe()).toContain('blocking-restore 2');
 });
 
-it('checks the history of a run that ends before any restore', async () => {
-  const search = searchWithRestores(1);
+it('needs no exemption for a history with restores', async () => {
+  const search = searchWithRestores(3000);
   expect(await search.run(1)).toBeNull();
   expect(search.describe()).toContain('exemptions: none');
 });

@@ -2,7 +2,6 @@
 export type Exemption =
   | 'blocking-restore'
   | 'diverged-server'
-  | 'history-with-restores'
   | 'installing-snapshot'
   | 'interrupted-restore'
   | 'no-cluster-id'

@@ -66,6 +66,8 @@ export interface Watcher {
   overlapped?(node: NodeView, call: string, running: string): void;
   /** A user submitted a snapshot to restore. */
   offered?(state: FSMState): void;
+  /** A user called `restore`. The result never settles if the node crashes first. */
+  restoreCalled?(contents: ReadonlyMap<string, string>, result: Promise<Error | null>): void;
   /** An operator is recovering the cluster from one server. All others have been emptied. */
   recovering?(survivor: NodeView): void;
   /** A recovery applied an entry, which may not have been committed, resulting in `state`. */
@@ -296,6 +298,11 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   offered(state: FSMState): void {
     this.facts.hasUserRestores = true;
     for (const handler of this.#handlersFor('offered')) handler(state);
+  }
+
+  /** Reports a `restore` call, with the keys and values in its snapshot. */
+  restoreCalled(contents: ReadonlyMap<string, string>, result: Promise<Error | null>): void {
+    for (const handler of this.#handlersFor('restoreCalled')) handler(contents, result);
   }
 
   /** An operator is recovering the cluster from `node`, whose log ends at `recovery.index`. */

@@ -8,6 +8,7 @@ import type { InvariantChecker } from '../../../../testing/sim/checker/invariant
 import { endOf, endOfSnapshot } from '../../../../testing/sim/checker/reference-rules.ts';
 import { SimFSM } from '../../../../testing/sim/world/sim-fsm.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import type { ClientHistory } from '../../client-history.ts';
 import { type CallLimit, UNLIMITED } from './calls.ts';
 
 /** A restore's index is this far ahead, so that the log cannot reach it during the copy. */
@@ -26,6 +27,23 @@ const OPERATOR_NUMBER = -100;
 
 async function* asStream(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
   yield bytes;
+}
+
+function leftStateUnchanged(error: Error): boolean {
+  return UNCHANGED.some((code) => hasCode(error, code));
+}
+
+/** Adds every restore to `history`, whether a client, a script or the operator calls it. */
+export function recordRestores(checker: InvariantChecker, history: ClientHistory): void {
+  checker.watch({
+    restoreCalled(contents, result) {
+      const operation = history.begin({ op: 'restore', contents });
+      void result.then((error) => {
+        if (error === null) operation.completed(undefined);
+        else if (leftStateUnchanged(error)) operation.denied();
+      });
+    },
+  });
 }
 
 /** A user-supplied snapshot to restore. */
@@ -50,7 +68,9 @@ export async function newUserState(
 ): Promise<UserState> {
   const ahead = raft.lastIndex() + aheadBy;
   const index = ahead + 1;
-  const bytes = utf8(`${index} 0 ${number}\nk1 restored${number} ${index}\n`);
+  const key = 'k1';
+  const value = `restored${number}`;
+  const bytes = utf8(`${index} 0 ${number}\n${key} ${value} ${index}\n`);
   const meta: SnapshotMeta = {
     version: 1,
     id: 'from a user',
@@ -69,9 +89,10 @@ export async function newUserState(
     // Stays in the set if the node crashes and the future never settles.
     restoresInDoubt.add(bytes);
     const future = raft.restore(meta, asStream(bytes), limit);
+    checker.restoreCalled(new Map([[key, value]]), future.error());
     void future.error().then((error) => {
       if (error === null) for (const one of [...earlier, bytes]) restoresInDoubt.delete(one);
-      else if (UNCHANGED.some((code) => hasCode(error, code))) restoresInDoubt.delete(bytes);
+      else if (leftStateUnchanged(error)) restoresInDoubt.delete(bytes);
     });
     return future;
   };

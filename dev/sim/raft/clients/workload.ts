@@ -19,7 +19,7 @@ import {
   drawRequestAtEvent,
   drawTurn,
 } from './client-requests.ts';
-import { newUserState } from './user-restore.ts';
+import { newUserState, recordRestores } from './user-restore.ts';
 
 const KEYS = 12;
 /**
@@ -60,6 +60,7 @@ export class Workload {
     this.#random = random;
     this.#calls = new Calls(cluster.world.checker, random);
     this.#moments = new RaftTriggers(cluster.world.checker);
+    recordRestores(cluster.world.checker, this.#history);
   }
 
   /** The tracked calls, all of which must settle. */
@@ -96,11 +97,6 @@ export class Workload {
   /** Checks that the client history is linearizable. Returns false if the check is inconclusive. */
   checkHistory(): boolean {
     const { checker } = this.#cluster.world;
-    // A user restore replaces the state, which a history of writes cannot model.
-    if (checker.facts.hasUserRestores) {
-      checker.facts.exemptions.add('history-with-restores');
-      return true;
-    }
     const { violation: complaint, isDecided } = this.#history.check();
     if (complaint !== null) checker.violated('linearizable-history', complaint);
     return isDecided;

@@ -30,15 +30,15 @@ export const oneServerAtATime: Invariant = {
     const ledAlone = new Set<number>();
     /** The index of each leader's latest change. A restart writes the last entry a second time. */
     const lastChange = new Map<number, number>();
+    /** A restore leaves a gap in the log, so the preceding configuration may be in a snapshot. */
+    const storedBefore = (node: NodeView, index: number, term: number) => {
+      // A follower may receive the preceding configuration in the same write.
+      if (facts.leaderOf(term) !== node.id) return undefined;
+      return facts.configurationsOf(node).find((fact) => fact.index < index)?.configuration;
+    };
     const check = (node: NodeView, { index, term, data }: Log): void => {
-      const before = data === null ? undefined : facts.configurationBefore(index, term);
-      if (before === undefined || data === null) {
-        // A restore leaves a gap in the log, so the preceding configuration may be in a snapshot.
-        const stored = facts.configurationsOf(node).find((fact) => fact.index < index);
-        if (stored === undefined || facts.leaderOf(term) !== node.id) return;
-        if (isSoleVoter(stored.configuration, node)) ledAlone.add(term);
-        return;
-      }
+      const before = facts.configurationBefore(index, term) ?? storedBefore(node, index, term);
+      if (before === undefined || data === null) return;
       const count = votersThatDiffer(before, decodeConfiguration(data));
       if (count > 1) violated(`${node.id} changed ${count} voters at index ${index}`);
       if (facts.leaderOf(term) !== node.id || ledAlone.has(term)) return;
