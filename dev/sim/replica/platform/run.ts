@@ -14,6 +14,7 @@ import { drawReplicaLimits } from '../small-limits.ts';
 import { followAdvice } from './advice.ts';
 import { DISASTERS } from './disasters.ts';
 import { NetworkWithDNS } from './dns.ts';
+import { Fleet } from './fleet.ts';
 import { Neighbor } from './neighbor.ts';
 import { Operator } from './operator.ts';
 import { IDS, PROCEDURES, startAll } from './procedures.ts';
@@ -36,6 +37,15 @@ const FAULT_INTERVAL_MS = 2000;
 const MAX_GOSSIP_OUTAGE_MS = 20_000;
 const READ_TIMEOUT_MS = 5000;
 
+/** A fixed scenario. It runs without random faults or a neighboring service. */
+export interface Script {
+  /** The initial number of replicas. */
+  readonly size: number;
+  readonly usesGossip: boolean;
+  /** Called once the replicas are ready and have accepted a write. */
+  readonly run: (fleet: Fleet) => Promise<void>;
+}
+
 /** An operator runs procedures on a service while a client writes and faults are injected. */
 class PlatformRun {
   readonly #world: TracedWorld & { readonly network: NetworkWithDNS };
@@ -45,14 +55,17 @@ class PlatformRun {
   readonly #monitor: ServiceMonitor;
   readonly #operator: Operator;
   readonly #injector: FaultInjector;
+  readonly #script: Script | undefined;
   readonly #followsProcedures: boolean;
   readonly #hasFaults: boolean;
   #faultsFromMs = Number.POSITIVE_INFINITY;
   readonly #counts: Record<string, number> = {};
 
-  constructor({ seed, faultNumbers, traceLines = 0 }: RunOptions) {
+  constructor({ seed, faultNumbers, traceLines = 0 }: RunOptions, script?: Script) {
+    this.#script = script;
+    const isRandom = script === undefined;
     const random = randomStreams(seed)('setup');
-    this.#followsProcedures = random.next() < PROCEDURE_RUN_FRACTION;
+    this.#followsProcedures = isRandom && random.next() < PROCEDURE_RUN_FRACTION;
     const heartbeatTimeoutMs = this.#followsProcedures
       ? HEARTBEAT_TIMEOUT_MS
       : HEARTBEAT_TIMEOUT_MS / 2;
@@ -65,9 +78,10 @@ class PlatformRun {
     const network = new NetworkWithDNS(plain.scheduler, plain.randomFor('names'), plain.checker);
     this.#world = { ...plain, network };
     this.#random = random;
-    this.#hasFaults = random.next() < 0.6;
+    this.#hasFaults = isRandom && random.next() < 0.6;
     this.#service = new Service('orders', this.#world, drawReplicaLimits(seed));
-    this.#neighbor = random.next() < 0.3 ? new Neighbor(this.#service, network, IDS) : null;
+    this.#neighbor =
+      isRandom && random.next() < 0.3 ? new Neighbor(this.#service, network, IDS) : null;
     this.#monitor = new ServiceMonitor(this.#service, (rule, text) =>
       plain.checker.violated(rule, text),
     );
@@ -76,7 +90,7 @@ class PlatformRun {
       monitor: this.#monitor,
       network,
       neighbor: this.#neighbor,
-      usesGossip: random.next() < 0.35,
+      usesGossip: script?.usesGossip ?? random.next() < 0.35,
       staleDNSProbability: oneOf(random, [0, 0.3, 0.8]),
       count: (what) => this.#count(what),
       until: (isDone, ms) => this.#until(isDone, ms),
@@ -87,7 +101,9 @@ class PlatformRun {
   async run(): Promise<RunResult> {
     const { checker } = this.#world;
     try {
-      await (this.#followsProcedures ? this.#runProcedures() : this.#runRandomSteps());
+      if (this.#script !== undefined) await this.#runScript(this.#script);
+      else if (this.#followsProcedures) await this.#runProcedures();
+      else await this.#runRandomSteps();
     } catch (error) {
       checker.violated(
         'procedures-complete',
@@ -108,6 +124,15 @@ class PlatformRun {
     // The procedures scale the cluster by adding and removing replicas that only join.
     const expectsAll = operator.site.usesGossip && !this.#followsProcedures && operator.chance(0.7);
     await startAll(operator, size, expectsAll ? { expect: size } : undefined);
+  }
+
+  async #runScript({ size, run }: Script): Promise<void> {
+    const operator = this.#operator;
+    await startAll(operator, size);
+    await operator.untilReady();
+    await operator.waitFor('a write', () => this.#monitor.writes > 0);
+    await run(new Fleet(operator));
+    await this.#checkAll();
   }
 
   async #runRandomSteps(): Promise<void> {
@@ -215,6 +240,6 @@ class PlatformRun {
 }
 
 /** Simulates a service on a deployment platform. Deterministic for given options. */
-export function runPlatform(options: RunOptions): Promise<RunResult> {
-  return new PlatformRun(options).run();
+export function runPlatform(options: RunOptions, script?: Script): Promise<RunResult> {
+  return new PlatformRun(options, script).run();
 }
