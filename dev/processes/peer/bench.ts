@@ -4,6 +4,7 @@ import { tuneGC } from '../../../index.ts';
 import { customerEntry, newTypedCustomers } from './customers.ts';
 import type { PeerNode } from './node.ts';
 import type { PeerOptions } from './options.ts';
+import { countFullCollections } from './pauses.ts';
 import type { Request } from './request.ts';
 
 const MICROSECONDS = 1e6;
@@ -96,12 +97,12 @@ export async function measureLoad(
   };
 }
 
-/** Updates customers at a fixed rate. */
+/** Updates customers at a fixed rate, and counts the full garbage collections in that time. */
 export function openLoop({ raft, options }: PeerNode, request: Request): Promise<object> {
   const codec = newTypedCustomers();
   const nextCommand = () =>
     codec.encode([customerEntry(Math.floor(Math.random() * options.customers))]);
-  return writeOnSchedule(raft, request, nextCommand, () => 1);
+  return countFullCollections(() => writeOnSchedule(raft, request, nextCommand, () => 1));
 }
 
 /** Writes raw commands that arrive independently of each other, as a Poisson process. */

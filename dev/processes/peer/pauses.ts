@@ -1,4 +1,4 @@
-import { PerformanceObserver } from 'node:perf_hooks';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import process from 'node:process';
 
 const TICK_MS = 50;
@@ -31,4 +31,17 @@ export function logPauses(): void {
     lastMs = performance.now();
     lastUsage = process.cpuUsage();
   }, TICK_MS).unref();
+}
+
+/** Adds the number of full garbage collections that V8 reported during `work` to its result. */
+export async function countFullCollections(work: () => Promise<object>): Promise<object> {
+  let fullCollections = 0;
+  const observer = new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) {
+      if (entry.toJSON().detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR) fullCollections += 1;
+    }
+  });
+  observer.observe({ entryTypes: ['gc'] });
+  const result = await work().finally(() => observer.disconnect());
+  return { ...result, fullCollections };
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,12 +72,20 @@ func closedLoop(clients int, limit time.Duration, act func() error) ([]float64, 
 	return slices.Concat(times...), errors.Join(failures...)
 }
 
-// openLoop updates customers at a fixed rate.
+// openLoop updates customers at a fixed rate, and counts the garbage collections in that time.
 func (n *node) openLoop(r *request) (object, error) {
 	nextCommand := func() ([]byte, error) {
 		return json.Marshal(newCustomerEntry(rand.IntN(n.options.customers)))
 	}
-	return n.writeOnSchedule(r, nextCommand, func() float64 { return 1 })
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	result, err := n.writeOnSchedule(r, nextCommand, func() float64 { return 1 })
+	if err != nil {
+		return nil, err
+	}
+	runtime.ReadMemStats(&after)
+	result["fullCollections"] = after.NumGC - before.NumGC
+	return result, nil
 }
 
 // randomWrites writes raw commands that arrive independently of each other, as a Poisson process.
