@@ -31,7 +31,7 @@ it('fires and resolves each alert under promtool', (context) => {
   }
 });
 
-it('starts three replicas without warnings and exports every dashboard and alert metric', async () => {
+it('starts three replicas without false alarms and exports every dashboard and alert metric', async () => {
   const logger = new CapturingLogger();
   const tls = await (await TestCA.create('test')).member();
   const cluster = await replicaCluster(() => ({ logger, tls, config: {} }));
@@ -39,7 +39,14 @@ it('starts three replicas without warnings and exports every dashboard and alert
   // These warnings occur only on a slow machine.
   const slow = /event loop|took too long|thread pool/;
   const problems = logger.lines.filter(({ level }) => level === 'warn' || level === 'error');
-  expect(problems.filter(({ message }) => !slow.test(message))).toEqual([]);
+  for (const problem of problems.filter(({ message }) => !slow.test(message))) {
+    // New replicas may ask for `quorate init` before the fixture has created their cluster.
+    expect(problem).toEqual({
+      level: 'warn',
+      message: 'waiting for other replicas',
+      fields: { reason: expect.stringContaining('quorate init') },
+    });
+  }
   expect(logger.of(`${leader} is the leader`).length).toBeGreaterThanOrEqual(INITIAL_VOTERS.length);
 
   await cluster.server(leader).replica.apply({ set: ['key', 1] }, GENEROUS_MS);
