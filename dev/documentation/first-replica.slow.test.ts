@@ -30,7 +30,9 @@ async function replayConsole(service: ProcessCluster, console: string): Promise<
 }
 
 it('issues sequential invoices in the README example, and does not start over on a wrong path', async () => {
-  const [program = ''] = readCodeBlocks('README.md', 'js');
+  const [program = ''] = readCodeBlocks('README.md', 'js').filter((text) =>
+    text.includes('startReplica'),
+  );
   await using service = await startService(documentedProgram(program, onFreePorts));
   await waitFor('four lines', async () => printedLines(service).length >= 4);
   expect(await stopAll(service)).toEqual([0, 0, 0]);
