@@ -12,6 +12,7 @@ import { type Contender, labelOf } from './plan/contenders.ts';
 import {
   estimateSeconds,
   initialWarmUpSeconds,
+  MIN_ROUNDS,
   type Plan,
   parsePlan,
   roundsOf,
@@ -22,6 +23,7 @@ import { formatNumber } from './report/markdown.ts';
 import { formatEnvironment, formatFailures, formatRow } from './report/report.ts';
 import {
   fastestBaseline,
+  hasFullCollection,
   medianOf,
   type Results,
   type RowResult,
@@ -42,6 +44,13 @@ function newTrial(row: Row, contender: Contender, warmUpSeconds: number): Trial 
   });
 }
 
+/** Adds service rounds, up to twice the usual number, until the leader has collected its heap. */
+async function runUntilFullCollection(trial: Trial, { length }: Plan): Promise<void> {
+  for (let added = 0; added < MIN_ROUNDS && !hasFullCollection(trial.series); added += 1) {
+    await trial.round(length);
+  }
+}
+
 /** Alternates between contenders, so that background noise affects them equally. */
 async function runInterleaved(trials: readonly Trial[], row: Row, plan: Plan): Promise<void> {
   await Promise.all(trials.map((trial) => trial.start()));
@@ -51,6 +60,9 @@ async function runInterleaved(trials: readonly Trial[], row: Row, plan: Plan): P
     for (const trial of [...trials.slice(first), ...trials.slice(0, first)]) {
       await trial.round(plan.length);
     }
+  }
+  if (row.kind === 'service' && plan.rounds >= MIN_ROUNDS) {
+    for (const trial of trials) await runUntilFullCollection(trial, plan);
   }
   await Promise.all(trials.map((trial) => trial.close()));
 }
@@ -80,6 +92,7 @@ function supportedRows(rows: readonly Row[]): readonly Row[] {
   const failure = probeEmulator();
   if (failure === null) return rows;
   console.error(`skipping the emulated rows, which need root, FUSE and loop devices: ${failure}`);
+  console.error('without them, this run cannot be published');
   return rows.filter((row) => !isEmulated(row));
 }
 

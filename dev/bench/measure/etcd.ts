@@ -30,7 +30,7 @@ interface Member {
 
 /** Builds etcd, which takes minutes the first time, and returns its version. */
 export function buildEtcd(): string {
-  execFileSync('go', ['build', '-o', PROGRAM, '.'], { cwd: MODULE, stdio: 'inherit' });
+  execFileSync('go', ['build', '-trimpath', '-o', PROGRAM, '.'], { cwd: MODULE, stdio: 'inherit' });
   const [first = ''] = execFileSync(PROGRAM, ['--version'], { encoding: 'utf8' }).split('\n');
   return first.replace('etcd Version: ', '');
 }

@@ -20,6 +20,8 @@ export interface Sample {
   readonly p999Ms?: number;
   readonly peakMB?: number;
   readonly snapshots?: number;
+  /** Full garbage collections on the leader while latency was measured. */
+  readonly fullCollections?: number;
 }
 
 /** A contender that is ready for the rounds of a row. */

@@ -16,7 +16,6 @@ async function measure(
   cluster: ProcessCluster,
   { writesPerSecond: rate, seconds }: ServiceLoad,
 ): Promise<Sample> {
-  await cluster.requestLeader('openLoop', { rate, seconds: seconds * WARM_UP_SHARE });
   const leader = await cluster.leader();
   const followers = cluster.running().filter((id) => id !== leader);
   const endMs = performance.now() + seconds * 1000;
@@ -38,6 +37,7 @@ async function measure(
     p999Ms: numberField(load, 'p999'),
     peakMB: Math.max(...costs.map(({ peakBytes }) => peakBytes)) / 1e6,
     failedWrites: numberField(load, 'failed'),
+    fullCollections: numberField(load, 'fullCollections'),
     snapshots: finishedMs.filter((timeMs) => timeMs <= endMs).length,
   };
 }
@@ -45,5 +45,15 @@ async function measure(
 /** Runs a service with a large state. */
 export async function serviceRunner(load: ServiceLoad, contender: NodeContender): Promise<Runner> {
   const cluster = await startCluster(contender, { trailingLogs: defaultConfig().trailingLogs });
-  return { round: () => measure(cluster, load), ...steadyClusterHooks(cluster) };
+  const warmUp = { rate: load.writesPerSecond, seconds: load.seconds * WARM_UP_SHARE };
+  let isWarm = false;
+  return {
+    async round() {
+      // A warm-up between rounds could hide a garbage collection.
+      if (!isWarm) await cluster.requestLeader('openLoop', warmUp);
+      isWarm = true;
+      return measure(cluster, load);
+    },
+    ...steadyClusterHooks(cluster),
+  };
 }

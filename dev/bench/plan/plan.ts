@@ -5,6 +5,9 @@ import { defaultRows, extraRows, FLUSH_MS, type Row } from './rows.ts';
 /** Where a full run is saved, and the default input of `publish`. */
 export const RESULTS_FILE = 'dev/bench/results.json';
 
+/** The fewest rounds that a published figure may have. */
+export const MIN_ROUNDS = 3;
+
 const FULL = { rounds: 5, warmUpSeconds: 0.3, seconds: 3, divisor: 1 };
 const QUICK = { rounds: 1, warmUpSeconds: 0.1, seconds: 0.4, divisor: 100 };
 
@@ -62,9 +65,8 @@ export function parsePlan(args: string[]): Plan {
 
 /** Measured rounds per contender: more for failovers, which vary widely, and fewer for long rows. */
 export function roundsOf({ kind }: Row, { rounds }: Plan): number {
-  if (kind === 'service') return Math.min(rounds, 2);
-  if (['delay', 'snapshot', 'large', 'install', 'slowCommand'].includes(kind)) {
-    return Math.min(rounds, 3);
+  if (['delay', 'snapshot', 'service', 'large', 'install', 'slowCommand'].includes(kind)) {
+    return Math.min(rounds, MIN_ROUNDS);
   }
   return kind === 'failover' ? Math.ceil(1.4 * rounds) : rounds;
 }
@@ -98,7 +100,7 @@ function costSeconds(row: Row, { length, divisor }: Plan): [setup: number, round
     case 'snapshot':
       return [0, 3 + 8 / divisor];
     case 'service':
-      return [start, 1.1 * row.seconds];
+      return [start + 0.1 * row.seconds, row.seconds];
     case 'failover':
       return [start, 2.5];
     case 'slowCommand':

@@ -136,25 +136,22 @@ function fullyTuned(contender: NodeContender): NodeContender {
   return withTunedGC(batching(contender));
 }
 
-/** Each store, tuned and with its defaults. */
-function everyStore(tune: (contender: NodeContender) => NodeContender): Sides<Contender> {
-  return {
-    ours: [lmdb, node].flatMap((ours) => [tune(ours), { ...ours, isReference: true }]),
-    baselines: [bolt, go].flatMap((baseline) => [tune(baseline), baseline]),
-  };
-}
-
+/** Go runs with and without tuning. quorate follows its own advice for a small heap. */
 function writeRows(): Row[] {
-  const stores = everyStore(fullyTuned);
-  // With 64 writers, BoltDB can be faster without large batches.
-  const baselines = [withTunedGC(bolt), ...stores.baselines];
+  const tunedGo = (tune: typeof batching) => [bolt, go].flatMap((each) => [tune(each), each]);
+  const few = { ours: [lmdb, node], baselines: tunedGo(fullyTuned) };
+  const hundreds = {
+    ...few,
+    ours: few.ours.flatMap((ours) => [batching(ours), { ...ours, isReference: true }]),
+  };
   return [
     // A single writer has nothing to batch.
-    load('write/1', everyStore(withTunedGC), 'write', 1),
-    load('write/64', { ...stores, baselines }, 'write', 64),
-    load('write/1024', stores, 'write', 1024),
-    load('write/4k', stores, 'write', 256, 4 * KIB),
-    load('write/64k', stores, 'write', 16, 64 * KIB),
+    load('write/1', { ...few, baselines: tunedGo(withTunedGC) }, 'write', 1),
+    // With 64 writers, BoltDB can be faster without large batches.
+    load('write/64', { ...few, baselines: [withTunedGC(bolt), ...few.baselines] }, 'write', 64),
+    load('write/1024', hundreds, 'write', 1024),
+    load('write/4k', hundreds, 'write', 256, 4 * KIB),
+    load('write/64k', few, 'write', 16, 64 * KIB),
   ];
 }
 
@@ -258,7 +255,7 @@ function largeHeapRows(divisor: number): Row[] {
       kind: 'service',
       id: 'service/lmdb',
       name: 'service p99 latency',
-      ours: [fullyTuned({ ...lmdb, customers })],
+      ours: [withTunedGC({ ...lmdb, customers })],
       baselines: [{ ...bolt, customers }, fullyTuned({ ...bolt, customers })],
       writesPerSecond: 1000,
       // Three consecutive snapshots must fit. Each takes about 12 seconds on two slow cores.

@@ -17,6 +17,11 @@ export function formatRatio({ low, middle, high }: Interval): string {
   return `**${formatNumber(middle)}**${formatRange(low, high, 2)}`;
 }
 
+/** Formats the factor by which the better side of a ratio leads. */
+export function formatFactor({ middle }: Interval): string {
+  return `${formatNumber(Math.max(middle, 1 / middle), 2)}×`;
+}
+
 /** Formats a Markdown table. */
 export function formatTable(
   head: readonly string[],

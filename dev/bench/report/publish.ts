@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { RESULTS_FILE } from '../plan/plan.ts';
 import { renderChart } from './chart.ts';
 import { formatTables } from './report.ts';
-import { missingRowIDs, type Results } from './results.ts';
+import { flawsOfRun, type Results } from './results.ts';
 import { formatReadmeSummary, formatSummary, formatTuningEffects } from './summary.ts';
 import { formatTargets } from './targets.ts';
 
@@ -29,11 +29,8 @@ async function rewrite(file: string, part: Section, text: string): Promise<void>
 /** Writes the last full run, or the run in `file`, to the README and performance docs. */
 export async function run([file = RESULTS_FILE]: string[]): Promise<void> {
   const results: Results = JSON.parse(await readFile(file, 'utf8'));
-  const missing = missingRowIDs(results.rows);
-  if (missing.length > 0) {
-    const ids = missing.join(', ');
-    throw new Error(`${file} has no results for ${ids}; publish only complete runs`);
-  }
+  const flaws = flawsOfRun(results.rows);
+  if (flaws.length > 0) throw new Error(`cannot publish ${file}: ${flaws.join('; ')}`);
   const { rows } = results;
   await writeFile(`docs/${CHART}`, renderChart(results));
   await rewrite(

@@ -2,35 +2,34 @@ import { describe, expect, it } from 'vitest';
 import type { Sample } from '../measure/round.ts';
 import type { Series } from '../measure/trial.ts';
 import type { Contender } from '../plan/contenders.ts';
-import { defaultRows, isEmulated } from '../plan/rows.ts';
+import { defaultRows } from '../plan/rows.ts';
 import { renderChart } from './chart.ts';
 import { formatTables } from './report.ts';
-import { missingRowIDs, type Results, type RowResult } from './results.ts';
+import { flawsOfRun, type Results, type RowResult } from './results.ts';
 import { formatReadmeSummary, formatSummary } from './summary.ts';
 import { formatTargets } from './targets.ts';
 
-/** Every other value, on either side, is 100. */
-const OUR_VALUES = new Map([
-  ['delay/lan-1', 50],
-  ['delay/wan-1', 110],
-  ['delay/slow-leader', 5],
-  ['write/1024', 200],
-  ['write/64k', 80],
-]);
-
-function seriesOf(contender: Contender, value = 100): Series {
-  return { contender, samples: [{ value, p99Ms: 300, limitMs: 4.4 }], failures: [] };
+function seriesOf(contender: Contender, values = [100, 100, 100], fields = {}): Series {
+  const usual = { p99Ms: 300, limitMs: 4.4, fullCollections: 1 };
+  return {
+    contender,
+    samples: values.map((value) => ({ value, ...usual, ...fields })),
+    failures: [],
+  };
 }
 
-const allRows = defaultRows(1).map(({ id, name, kind, ours, baselines }) => ({
-  id,
-  name,
-  kind,
-  ours: ours.map((contender) => seriesOf(contender, OUR_VALUES.get(id))),
-  baselines: baselines.map((contender) => seriesOf(contender)),
-}));
-const loopbackRows = allRows.filter((row) => !isEmulated(row));
-const withoutSnapshotRows = allRows.filter(({ kind }) => kind !== 'snapshot');
+/** A run in which every value is 100, except for our rounds in one row. */
+function runWith(changedID?: string, values?: number[], fields?: Partial<Sample>): RowResult[] {
+  return defaultRows(1).map(({ id, name, kind, ours, baselines }) => ({
+    id,
+    name,
+    kind,
+    ours: ours.map((each) => (id === changedID ? seriesOf(each, values, fields) : seriesOf(each))),
+    baselines: baselines.map((each) => seriesOf(each)),
+  }));
+}
+
+const allRows = runWith();
 
 function resultsOf(rows: readonly RowResult[]): Results {
   const machine = { cpu: '', cores: 2, memoryGiB: 1, system: '', node: '', go: '', fsyncMs: 1 };
@@ -40,60 +39,57 @@ function resultsOf(rows: readonly RowResult[]): Results {
 const unwrap = (text: string): string => text.replaceAll(/\s+/g, ' ');
 
 describe('a published run', () => {
-  it('summarizes delays, loopback and losses in three sentences', () => {
-    expect(unwrap(formatReadmeSummary(allRows)).split('. ')).toEqual([
-      expect.stringMatching(/^With emulated .* latency is 50% to 110% of/),
-      expect.stringMatching(/^On loopback.* 0.8 to 2 times the write throughput/),
-      'With similar stores, Go is up to 1.3 times as fast for some workloads with delays and 64 KiB commands.',
-    ]);
-    expect(unwrap(formatSummary(allRows))).toContain('is 5 ms (Go: 100 ms)');
+  it.each([
+    ['write/1', [110, 200, 300], 'quorate by 2'],
+    ['write/1', [40, 50, 90], 'Go by 2'],
+    ['write/1', [100, 200, 300], null],
+    ['write/1', [40, 50, 100], null],
+    ['write/1', [99, 99, 99], null],
+    ['delay/lan-1', [40, 50, 90], 'quorate by 2'],
+    ['delay/lan-1', [32, 700, 1400], null],
+  ])('names a winner of %s with %j only if the range excludes 1', (id, values, expected) => {
+    const rows = runWith(id, values);
+    const verdict = /(?:quorate|Go) by [\d.]+/;
+    for (const text of [formatSummary(rows), renderChart(resultsOf(rows))]) {
+      expect(verdict.exec(text)?.[0] ?? null).toBe(expected);
+    }
+    expect(formatReadmeSummary(rows).includes('×')).toBe(expected === 'Go by 2');
+  });
+
+  it('says where Go is faster with raft-wal', () => {
+    expect(unwrap(formatReadmeSummary(runWith('read/1', [40, 50, 60])))).toMatch(
+      /BoltDB, Go is not clearly faster.* raft-wal, it is faster .* a single reader .*\(2×\)\.$/,
+    );
   });
 
   it("shows the limit and Go's settings beside each latency", () => {
-    const tables = formatTables(resultsOf(allRows));
+    const tables = formatTables(resultsOf(runWith('delay/lan-1', [50, 50, 50])));
     expect(tables).toContain('1 writer | quorate, LMDB | defaults | 50 | **2** | 4.4 | 300 |');
     expect(tables).toContain('large batches, `MaxRPCsInFlight=128`');
-    expect(tables).not.toContain('does not include');
-    expect(renderChart(resultsOf(allRows))).toContain('(limit: 4.4 ms)');
-  });
-
-  it('says so if it has no results with delays', () => {
-    const results = resultsOf(loopbackRows);
-    const texts = [
-      formatReadmeSummary(loopbackRows),
-      formatSummary(loopbackRows),
-      renderChart(results),
-    ];
-    for (const text of texts.map(unwrap)) {
-      expect(text).toContain('no added network or disk delay');
-      expect(text).not.toMatch(/emulate|with delays/);
-    }
-    expect(formatTables(results)).toContain('does not include the workloads with emulated');
-    expect(formatTables(results)).not.toContain('The delays are emulated');
   });
 
   it.each([
     [3, true],
     [2, false],
   ])('compares the service only if every snapshot ran under load (%i)', (snapshots, isCompared) => {
-    const samples = [{ value: 50, snapshots }];
-    const rows = allRows.map((row) =>
-      row.kind === 'service' ? { ...row, ours: row.ours.map((one) => ({ ...one, samples })) } : row,
-    );
-    expect(renderChart(resultsOf(rows)).includes('during snapshots')).toBe(isCompared);
+    const rows = runWith('service/lmdb', [50, 50, 50], { snapshots });
+    expect(formatSummary(rows).includes('quorate by')).toBe(isCompared);
     expect(unwrap(formatSummary(rows)).includes('not comparable')).toBe(!isCompared);
     expect(formatTargets(rows).includes('not comparable')).toBe(!isCompared);
   });
 
-  it('requires all the rows of an emulated group or none, and every other row', () => {
-    expect(missingRowIDs(allRows)).toEqual([]);
-    expect(missingRowIDs(loopbackRows)).toEqual([]);
-    expect(missingRowIDs(withoutSnapshotRows)).toEqual([]);
-    expect(missingRowIDs(allRows.filter(({ id }) => id !== 'snapshot/all'))).toEqual([
-      'snapshot/all',
+  it.each(['delay', 'snapshot', 'load'])('requires the %s rows', (omitted) => {
+    expect(flawsOfRun(allRows.filter(({ kind }) => kind !== omitted)).join()).toContain(
+      'is missing',
+    );
+  });
+
+  it('requires three rounds, and a full garbage collection in the service', () => {
+    expect(flawsOfRun(allRows)).toEqual([]);
+    expect(flawsOfRun(runWith('write/1', [1, 2]))).toEqual(['write/1 has fewer than 3 rounds']);
+    expect(flawsOfRun(runWith('service/lmdb', [1, 2, 3], { fullCollections: 0 }))).toEqual([
+      'service/lmdb does not span a full garbage collection',
     ]);
-    expect(missingRowIDs(allRows.slice(1))).toEqual(['delay/lan-1']);
-    expect(missingRowIDs(loopbackRows.slice(1))).toEqual(['write/1']);
   });
 });
 
@@ -116,14 +112,7 @@ describe('the snapshot rows', () => {
     expect(formatTables(resultsOf(rows))).toContain(
       '`withSnapshotWorker` | 100 | **20** | 30 | 6,000 | 7 | 2 |',
     );
-    expect(unwrap(formatSummary(rows))).toContain(
-      '100 ms (Go: 2,000 ms), and the snapshot takes 6,000 ms (Go: 4,000 ms)',
-    );
-  });
-
-  it('leave no trace in a run without them', () => {
-    expect(formatTables(resultsOf(withoutSnapshotRows))).not.toContain('saturates');
-    expect(formatSummary(withoutSnapshotRows)).not.toContain('saturates');
+    expect(unwrap(formatSummary(rows))).toContain("snapshot takes 6,000 ms, against Go's 4,000 ms");
   });
 
   it('meet their targets at the limits', () => {

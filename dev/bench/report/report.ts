@@ -6,7 +6,6 @@ import {
   comparedSeries,
   type Field,
   fastestBaseline,
-  hasDelayRows,
   isThroughput,
   medianOf,
   type Results,
@@ -16,9 +15,6 @@ import {
 } from './results.ts';
 
 type Column = readonly [title: string, field: Field];
-
-const NO_DELAY_ROWS =
-  'This run does not include the workloads with emulated network and disk delays, which require root and FUSE.';
 
 /** The page's sections. Each table lists the rows whose IDs match. */
 const SECTIONS = [
@@ -30,13 +26,13 @@ const SECTIONS = [
   {
     title: 'Write latency while a snapshot saturates the disk',
     ids: /^snapshot\//,
-    caption: `**The disks are emulated.** Each server keeps its log and its snapshots on one disk, which writes ${DISK_BYTES_PER_SECOND / 1e6} MB/s and has a ${FLUSH_MS} ms cache flush. The leader receives 100 writes per second for as long as the snapshots take. When one follower is down, the other takes the snapshot, so every commit needs the busy disk. quorate syncs a snapshot in small steps, whereas Go syncs it once at the end. These are the servers' first snapshots, and they cost almost nothing to encode. For a later snapshot, \`withSnapshotWorker\` also has to restore the previous one.`,
+    caption: `**The disks are emulated.** Each server keeps its log and its snapshots on one disk, which writes ${DISK_BYTES_PER_SECOND / 1e6} MB/s and has a ${FLUSH_MS} ms cache flush. The leader receives 100 writes per second for as long as the snapshots take. When one follower is down, the other takes the snapshot, so every commit needs the busy disk. **quorate builds the snapshot in a worker thread**, with \`withSnapshotWorker\`, and syncs it in small steps. Go writes it in a goroutine, and syncs it once at the end. These are the servers' first snapshots, and they cost almost nothing to encode. For a later snapshot, \`withSnapshotWorker\` also has to restore the previous one.`,
   },
   {
     title: 'Write throughput and latency',
     ids: /^write\//,
     caption:
-      "Three Raft nodes on loopback, with the writers in the leader's process. Each store is shown tuned and with its defaults.",
+      "Three Raft nodes on loopback, with the writers in the leader's process. quorate uses the [recommended settings](#tuning-your-service), and Go runs both tuned and with its defaults.",
   },
   {
     title: 'Read throughput',
@@ -64,13 +60,14 @@ const SECTIONS = [
   {
     title: 'Snapshot transfer',
     ids: /^heap\/install$/,
-    caption: 'An empty server joins and receives a snapshot. Every process has the large heap.',
+    caption:
+      'An empty server joins and receives a snapshot, which was taken beforehand without a worker thread. Every process has the large heap.',
   },
   {
     title: 'Service latency',
     ids: /^service\//,
     caption:
-      'A state machine with a million records receives 1,000 writes per second while each server takes one snapshot per round. A pause counts against every write that it delays. The latencies are comparable only if all three snapshots finish under load. A system with fewer was slower to take its snapshots, and part of their cost was not measured.',
+      'A state machine with a million records receives 1,000 writes per second while each server takes one snapshot per round. **quorate uses no worker thread here:** `typedFSM` encodes a `CowMap` on the main thread, in short time slices. Go encodes a copy-on-write map in a goroutine. The rounds are consecutive, and together span at least one full garbage collection (GC) on the leader. The median round may have none, so read the ranges too. A pause counts against every write that it delays. The latencies are comparable only if all three snapshots finish under load. A system with fewer was slower to take its snapshots, and part of their cost was not measured.',
   },
   {
     title: 'Downtime after a leader crash',
@@ -87,7 +84,7 @@ const SECTIONS = [
     title: '`durableMap` and `replicatedMap`',
     ids: /^durable\//,
     caption:
-      'The [experimental](versioning.md#stability-tiers) on-disk map and the in-memory map: writes to three replicas, and a single replica with a large state.',
+      'The [experimental](versioning.md#stability-tiers) on-disk map and the in-memory map: writes to three replicas, and a single replica with a large state. Neither uses a snapshot worker thread.',
   },
 ];
 
@@ -130,16 +127,20 @@ function columnsOf(row: RowResult): Column[] {
       ['Peak RSS, MB', 'peakMB'],
       ['Failed writes', 'failedWrites'],
       ['Snapshots under load', 'snapshots'],
+      ['Full GCs on the leader', 'fullCollections'],
     ];
   }
   return [[row.kind === 'idle' ? 'RSS, MB' : 'Time, ms', 'value']];
 }
 
-function valueCell(series: Series, field: Field): string {
+/** Formats the median of a field, followed by its lowest and highest round. */
+export function formatValue(series: Series, field: Field, unit = ''): string {
   const values = valuesOf(series, field);
   if (values.length === 0) return 'no result';
   return (
-    formatNumber(medianOf(series, field)) + formatRange(Math.min(...values), Math.max(...values))
+    formatNumber(medianOf(series, field)) +
+    unit +
+    formatRange(Math.min(...values), Math.max(...values))
   );
 }
 
@@ -166,7 +167,7 @@ function linesOf(row: RowResult): string[][] {
     series.contender.name,
     settingsOf(series.contender),
     ...columnsOf(row)
-      .map(([, field]) => valueCell(series, field))
+      .map(([, field]) => formatValue(series, field))
       .toSpliced(1, 0, ratioCell(row, series)),
     ...(showsElections(row) ? [String(series.elections ?? 'no result')] : []),
   ]);
@@ -226,7 +227,6 @@ export function formatTables(results: Results): string {
     }),
     '### Test environment',
     formatEnvironment(results),
-    ...(hasDelayRows(results.rows) ? [] : [wrap(NO_DELAY_ROWS)]),
     formatFailures(results.rows),
   ].join('\n\n');
 }

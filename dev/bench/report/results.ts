@@ -1,11 +1,15 @@
 import type { Machine } from '../measure/machine.ts';
 import type { Sample } from '../measure/round.ts';
 import type { Series } from '../measure/trial.ts';
-import { defaultRows, isEmulated, type Row } from '../plan/rows.ts';
+import { MIN_ROUNDS } from '../plan/plan.ts';
+import { defaultRows, type Row } from '../plan/rows.ts';
 import { type Interval, median, ratioOfMedians } from '../statistics.ts';
 
 /** Each of the service's servers takes one snapshot. */
 const SNAPSHOTS_PER_ROUND = 3;
+
+/** Medians within this factor of each other count as a tie. */
+const TIE = 1.05;
 
 /** The measurements of a row. */
 export interface RowResult extends Pick<Row, 'id' | 'name' | 'kind' | 'hasLargeHeap'> {
@@ -57,11 +61,6 @@ export function isThroughput({ kind }: Pick<RowResult, 'kind'>): boolean {
   return kind === 'load' || kind === 'cold';
 }
 
-/** Whether a run includes the rows with emulated delays, which not every machine can measure. */
-export function hasDelayRows(rows: readonly RowResult[]): boolean {
-  return rows.some(({ kind }) => kind === 'delay');
-}
-
 /**
  * Whether every contender did the same work. In the service row, a snapshot that outlasts the load
  * leaves part of its cost unmeasured.
@@ -72,12 +71,30 @@ export function isComparable({ ours, baselines }: RowResult): boolean {
     .every(({ snapshots }) => snapshots === undefined || snapshots === SNAPSHOTS_PER_ROUND);
 }
 
-/** The rows that a run still needs to be published. It may omit a whole emulated group. */
-export function missingRowIDs(rows: readonly RowResult[]): string[] {
-  return defaultRows(1)
-    .filter((row) => !isEmulated(row) || rows.some(({ kind }) => kind === row.kind))
-    .map(({ id }) => id)
-    .filter((id) => !rows.some((row) => row.id === id));
+/** Whether the leader ran a full garbage collection during one of the service's rounds. */
+export function hasFullCollection(series: Series): boolean {
+  return totalOf(series, 'fullCollections') > 0;
+}
+
+/** Why a row cannot be published, or `null` if it can. */
+export function flawOf({ id, kind, ours, baselines }: RowResult): string | null {
+  const all = [...ours, ...baselines];
+  if (all.some(({ samples }) => samples.length < MIN_ROUNDS)) {
+    return `${id} has fewer than ${MIN_ROUNDS} rounds`;
+  }
+  if (kind === 'service' && !all.every(hasFullCollection)) {
+    return `${id} does not span a full garbage collection`;
+  }
+  return null;
+}
+
+/** Every reason why a run cannot be published. */
+export function flawsOfRun(rows: readonly RowResult[]): string[] {
+  const missing = defaultRows(1).filter(({ id }) => !rows.some((row) => row.id === id));
+  return [
+    ...missing.map(({ id }) => `${id} is missing`),
+    ...rows.flatMap((row) => flawOf(row) ?? []),
+  ];
 }
 
 /** Compares two contenders. Above 1, `ours` is better. */
@@ -92,6 +109,12 @@ export function ratioOf(
     : ratioOfMedians(valuesOf(baseline, field), valuesOf(ours, field));
 }
 
+/** Names a winner only if the ratio's range excludes 1, and the medians are not tied. */
+export function winnerOf({ low, middle, high }: Interval): 'quorate' | 'Go' | null {
+  if (low > 1 && middle > TIE) return 'quorate';
+  return high < 1 && middle < 1 / TIE ? 'Go' : null;
+}
+
 /** The baseline with the best median, optionally among those with the given name. */
 export function fastestBaseline(
   row: Pick<RowResult, 'kind' | 'baselines'>,
@@ -102,12 +125,6 @@ export function fastestBaseline(
     .filter(({ samples }) => samples.length > 0)
     .filter(({ contender }) => name === undefined || contender.name === name)
     .sort((a, b) => sign * (medianOf(a) - medianOf(b)))[0];
-}
-
-/** The faster configuration of each baseline system, such as Go with BoltDB. */
-export function fasterConfigurations(row: RowResult): Series[] {
-  const names = new Set(row.baselines.map(({ contender }) => contender.name));
-  return [...names].flatMap((name) => fastestBaseline(row, name) ?? []);
 }
 
 /** Our contenders that have a result and are compared with the baselines. */

@@ -1,46 +1,52 @@
 // Every statement about who is faster is derived from the results, so that it cannot go stale.
 import type { Series } from '../measure/trial.ts';
 import { contenders, settingsOf } from '../plan/contenders.ts';
-import { isEmulated } from '../plan/rows.ts';
-import { formatList, formatNumber, formatRatio, formatTable, wrap } from './markdown.ts';
+import type { Interval } from '../statistics.ts';
+import {
+  formatFactor,
+  formatList,
+  formatNumber,
+  formatRatio,
+  formatTable,
+  wrap,
+} from './markdown.ts';
+import { formatValue } from './report.ts';
 import {
   comparedSeries,
   type Field,
   fastestBaseline,
-  hasDelayRows,
   isComparable,
   medianOf,
   type RowResult,
   ratioOf,
+  winnerOf,
 } from './results.ts';
 
-/** Medians within this factor of each other count as a tie. */
-const TIE = 1.05;
 const { lmdb, node, bolt, go } = contenders;
-/** Plain names for the README, by row ID or group. Any other row appears under its own name. */
+/** Plain names for the README, by row ID. Any other row appears under its own name. */
 const PLAIN_NAMES = new Map([
-  ['delay', 'some workloads with delays'],
-  ['snapshot', 'writes during large snapshots'],
-  ['write/1', 'a single writer'],
+  ['write/1', 'a single writer on loopback'],
   ['write/64', '64 writers'],
   ['write/1024', '1,024 writers'],
   ['write/4k', '4 KiB commands'],
   ['write/64k', '64 KiB commands'],
-  ['read/1', 'a single reader'],
+  ['read/1', 'a single reader with a weaker guarantee'],
   ['slow/command', 'slow commands on the main thread'],
+  ['service/lmdb', 'p99 latency with a large heap'],
   ['heap/4k', 'a large heap'],
   ['heap/install', 'snapshot transfers'],
 ]);
 
-interface Comparison {
+/** One of our contenders and the Go configuration that it is compared with. */
+export interface Comparison {
   readonly row: RowResult;
   readonly ours: Series;
   readonly baseline: Series;
-  readonly ratio: number;
+  readonly ratio: Interval;
 }
 
 /** Compares one of our stores with Go, in the rows whose IDs match. */
-function compare(
+export function compare(
   rows: readonly RowResult[],
   ids: RegExp,
   store?: string,
@@ -56,29 +62,33 @@ function compare(
           ({ contender }) =>
             store === undefined || ('store' in contender && contender.store === store),
         )
-        .map((ours) => ({ row, ours, baseline, ratio: ratioOf(row, ours, baseline).middle }));
+        .map((ours) => ({ row, ours, baseline, ratio: ratioOf(row, ours, baseline) }));
     });
 }
 
-/** Compares LMDB with BoltDB, and the WAL with raft-wal. */
-function compareSimilarStores(rows: readonly RowResult[], ids: RegExp): Comparison[] {
-  return [...compare(rows, ids, lmdb.store, bolt.name), ...compare(rows, ids, node.store, go.name)];
+/** Says which side did better, and by how much. */
+export function formatVerdict({ row, ratio }: Comparison): string {
+  if (!isComparable(row)) return 'not comparable';
+  const winner = winnerOf(ratio);
+  return winner === null ? 'no clear difference' : `${winner} by ${formatFactor(ratio)}`;
 }
 
-const times = (ratio: number): string => `${formatNumber(ratio, 2)}×`;
-
-function span(comparisons: readonly Comparison[]): string {
-  const ratios = comparisons.map(({ ratio }) => ratio);
-  return `${formatNumber(Math.min(...ratios), 2)} to ${formatNumber(Math.max(...ratios), 2)} times`;
+function versus({ ours, baseline }: Comparison, field: Field): string {
+  return `${formatValue(ours, field, ' ms')}, against Go's ${formatValue(baseline, field, ' ms')}`;
 }
 
-function versus({ ours, baseline }: Comparison, unit: string, field?: Field): string {
-  const [a, b] = [ours, baseline].map((series) => formatNumber(medianOf(series, field)));
-  return `${a} ${unit} (Go: ${b} ${unit})`;
+function formatSnapshot(comparison: Comparison): string {
+  return `In the chart's snapshot workload, quorate uses \`withSnapshotWorker\`, and syncs the file in small steps so that writes can continue. With LMDB, its snapshot takes ${versus(comparison, 'snapshotMs')} with BoltDB.`;
 }
 
 function formatService(comparison: Comparison): string {
-  const result = `During snapshots, a service with a million records has a median latency of ${versus(comparison, 'ms', 'p50Ms')} and a p99 latency of ${versus(comparison, 'ms')}.`;
+  const describe = (series: Series): string => {
+    const { samples } = series;
+    const worstMs = Math.max(...samples.map(({ value }) => value));
+    const collected = samples.filter(({ fullCollections = 0 }) => fullCollections > 0).length;
+    return `${formatNumber(medianOf(series))} ms in the median round and ${formatNumber(worstMs)} ms in the worst, with a full garbage collection in ${collected} of ${samples.length} rounds`;
+  };
+  const result = `The service holds a million records, and takes its snapshots **without a worker thread**. Its p99 latency is ${describe(comparison.ours)}. Go's is ${describe(comparison.baseline)}.`;
   if (isComparable(comparison.row)) return result;
   return `${result} **These figures are not comparable**, because some snapshots [finished after the load had ended](#service-latency).`;
 }
@@ -92,95 +102,71 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
     peakMB(baseline),
     Math.min(...measured.map(peakMB)),
   ].map((megabytes) => `${formatNumber(megabytes)} MB`);
-  const other = smallest === faster ? '' : `, or ${smallest} in its slower configuration`;
+  const other = smallest === faster ? '' : `, or ${smallest} in its other configuration`;
   return `The service's peak memory usage is ${own} (Go: ${faster}${other}).`;
 }
 
-/** Leaves out the slow leader, which is a fault and would dominate the range. */
-function formatDelays(rows: readonly RowResult[]): string {
-  if (!hasDelayRows(rows)) {
-    return 'These figures come from three servers on one machine, with no added network or disk delay.';
-  }
-  const shares = compareSimilarStores(rows, /^delay\/(lan|wan)-/).map(({ ratio }) => 100 / ratio);
-  const [low, high] = [Math.min(...shares), Math.max(...shares)].map(Math.round);
-  return `With emulated network and disk delays on healthy servers, quorate's median write latency is ${low}% to ${high}% of hashicorp/raft's with the same kind of store.`;
+/** Names the workloads in which Go wins with the given store, each with its largest factor. */
+function formatLosses(
+  rows: readonly RowResult[],
+  store: string | undefined,
+  other: string,
+): string {
+  const names = rows.filter(isComparable).flatMap((row) => {
+    const [worst] = compare([row], /^(?!more\/)/, store, other)
+      .filter(({ ratio }) => winnerOf(ratio) === 'Go')
+      .sort((a, b) => a.ratio.middle - b.ratio.middle);
+    return worst ? [`${PLAIN_NAMES.get(row.id) ?? row.name} (${formatFactor(worst.ratio)})`] : [];
+  });
+  return formatList(names);
 }
 
-function headlines(rows: readonly RowResult[]): string[] {
-  const withBolt = span(compare(rows, /^write\//, lmdb.store, bolt.name));
-  const withWAL = span(compare(rows, /^write\//, node.store, go.name));
-  return [
-    formatDelays(rows),
-    ...compare(rows, /^delay\/slow-leader$/, node.store, go.name).map(
-      (each) =>
-        `When only the leader's disk is slow, the median write latency with a write-ahead log is ${versus(each, 'ms')}.`,
-    ),
-    ...compare(rows, /^snapshot\/degraded$/, lmdb.store, bolt.name).map(
-      (each) =>
-        `When one follower is down and a snapshot saturates the other's emulated disk, the p99 write latency with LMDB or BoltDB is ${versus(each, 'ms')}, and the snapshot takes ${versus(each, 'ms', 'snapshotMs')}.`,
-    ),
-    `On loopback, with both sides tuned, quorate with LMDB has ${withBolt} the write throughput of hashicorp/raft with BoltDB, depending on the workload.`,
-    `With a write-ahead log (WAL) on both sides, it has ${withWAL} the throughput of raft-wal.`,
-    ...compare(rows, /^recovery\/kill$/).map(
-      (each) => `Failover after a process crash takes ${versus(each, 'ms')}.`,
-    ),
-    ...compare(rows, /^service\//).map(formatService),
-  ];
-}
-
-/** Names a workload, and the FSM's placement if the row compares both. */
-function workloadOf({ row, ours }: Comparison): string {
-  if (row.kind !== 'slowCommand') return row.name;
-  const isInline = ours.contender.name === contenders.inlineFSM.name;
-  return `${row.name} ${isInline ? 'without' : 'with'} \`newWorkerFSM\``;
-}
-
-/** Names the workloads in which Go's fastest configuration wins, with its factor. */
-function losses(comparisons: readonly Comparison[]): string[] {
-  return comparisons
-    .filter(({ ratio }) => ratio < 1 / TIE)
-    .map((each) => `${workloadOf(each)} (${times(1 / each.ratio)})`);
-}
-
-function plainNameOf({ row }: Comparison): string {
-  const [group = ''] = row.id.split('/');
-  return PLAIN_NAMES.get(row.id) ?? PLAIN_NAMES.get(group) ?? row.name;
-}
-
-/** Names the workloads in which Go wins with the same kind of store. */
-function formatSimilarStoreLosses(rows: readonly RowResult[]): string {
-  const lost = compareSimilarStores(rows, /./).filter(({ ratio }) => ratio < 1 / TIE);
-  if (lost.length === 0) return 'With similar stores, Go is at most 5% faster in any workload.';
-  const names = [...new Set(lost.map(plainNameOf))];
-  const factor = formatNumber(1 / Math.min(...lost.map(({ ratio }) => ratio)), 2);
-  const where = lost.some(({ row }) => isEmulated(row)) ? '' : ' on loopback';
-  return `With similar stores, Go is up to ${factor} times as fast${where} for ${formatList(names)}.`;
-}
-
-/** The three sentences under the README's chart: delays, loopback, and where Go is faster. */
+/** The sentence under the README's chart, which says where Go is faster. */
 export function formatReadmeSummary(rows: readonly RowResult[]): string {
-  const throughput = span(compareSimilarStores(rows, /^write\//));
-  const loopback = `On loopback, with similar stores and both sides tuned, quorate has ${throughput} the write throughput of hashicorp/raft.`;
-  return wrap([formatDelays(rows), loopback, formatSimilarStoreLosses(rows)].join(' '));
+  const withBolt = formatLosses(rows, lmdb.store, bolt.name);
+  const withWAL = formatLosses(rows, undefined, go.name);
+  const none = 'is not clearly faster in any measured workload';
+  const first = withBolt === '' ? none : `is faster than quorate with LMDB for ${withBolt}`;
+  const second =
+    withWAL === '' ? none : `is faster than at least one of quorate's two stores for ${withWAL}`;
+  const caveat = rows.every(isComparable) ? '' : ' The service results were not comparable.';
+  return wrap(`With BoltDB, Go ${first}; with raft-wal, it ${second}.${caveat}`);
+}
+
+const VERDICTS_CAPTION =
+  'The table shows which side did better with each pair of log stores. It names a winner only if ' +
+  'every round of one side beat every round of the other, and the medians differ by more than 5%. ' +
+  'An empty cell was not measured. Workloads with a round trip compare median write latency, and ' +
+  'snapshot workloads compare p99 latency. Writers and readers on loopback compare throughput. ' +
+  "The Raft API's workloads take no snapshots unless their description says so.";
+
+function formatVerdicts(rows: readonly RowResult[]): string {
+  const pairs = [
+    [lmdb, bolt],
+    [lmdb, go],
+    [node, go],
+  ] as const;
+  const lines = rows.flatMap((row) => {
+    const cells = pairs.map(([ours, other]) =>
+      compare([row], /^(delay|snapshot|write|read|heap|service|recovery)\//, ours.store, other.name)
+        .map(formatVerdict)
+        .join(),
+    );
+    return cells.some(Boolean) ? [[row.name, ...cells]] : [];
+  });
+  return formatTable(
+    ['Workload', 'LMDB vs. BoltDB', 'LMDB vs. raft-wal', 'WAL vs. raft-wal'],
+    lines,
+  );
 }
 
 /** The summary at the top of the benchmark page. */
 export function formatSummary(rows: readonly RowResult[]): string {
-  const verdicts = [
-    { store: lmdb.store, name: 'LMDB' },
-    { store: node.store, name: 'the WAL' },
-  ].map(({ name, store }) => {
-    const lost = losses(compare(rows, /./, store));
-    return lost.length === 0
-      ? `No Go configuration is more than 5% faster than quorate with ${name}.`
-      : `With its fastest store, **Go is faster** than quorate with ${name} in these workloads: ${formatList(lost)}.`;
-  });
-  const memory = compare(rows, /^service\//).map(formatMemory);
-  const crossed = span(compare(rows, /^write\//, lmdb.store, go.name));
-  const acrossStores = `On loopback, quorate with LMDB has ${crossed} the write throughput of hashicorp/raft with raft-wal, which is Go's fastest store.`;
-  return [...headlines(rows), ...memory, acrossStores, ...verdicts]
-    .map((line) => wrap(`- ${line}`))
-    .join('\n');
+  const notes = [
+    ...compare(rows, /^snapshot\/degraded$/, lmdb.store, bolt.name).map(formatSnapshot),
+    ...compare(rows, /^service\//).flatMap((each) => [formatService(each), formatMemory(each)]),
+  ];
+  return `${wrap(VERDICTS_CAPTION)}\n\n${formatVerdicts(rows)}\n\n${notes.map((line) => wrap(`- ${line}`)).join('\n')}`;
 }
 
 /** Compares each tuned contender with the same store at its defaults. */
