@@ -5,13 +5,12 @@
 source "$(dirname "$0")/lib/common.sh"
 source "$(dirname "$0")/lib/maintenance.sh"
 
-volume_uid() { kubectl get pvc "data-$1" --ignore-not-found -o 'jsonpath={.metadata.uid}'; }
-
-# is_volume_deleted POD OLD_UID: for a pod that exists, also waits for its new volume.
+# is_volume_deleted POD: the deletion has finished and, if the pod exists, it has a new volume.
 is_volume_deleted() {
-  local uid
-  uid=$(volume_uid "$1") || return 1
-  if contains "$pods" "$1"; then [[ -n $uid && $uid != "$2" ]]; else [[ -z $uid ]]; fi
+  local claim
+  claim=$(kubectl get pvc "data-$1" --ignore-not-found \
+    -o 'jsonpath={.metadata.name}{.metadata.deletionTimestamp}') || return 1
+  if contains "$pods" "$1"; then [[ $claim == "data-$1" ]]; else [[ -z $claim ]]; fi
 }
 
 # Lets an abandoned pod leave maintenance mode, once its old data is gone.
@@ -89,13 +88,12 @@ done
 
 for pod in $unready $ready; do
   unready=${unready#" $pod"}
-  old_uid=$(volume_uid "$pod")
   wait_for "all replicas other than $pod$unready to be healthy" \
     can_delete_volume "$pod" "$(pods_except "$pod" "$unready" "$held")"
   require_correct_path "$pod"
   log "Deleting the volume of $pod"
   kubectl delete "pvc/data-$pod" "pod/$pod" --ignore-not-found --wait=false >/dev/null
-  wait_for "a new volume for $pod" is_volume_deleted "$pod" "$old_uid"
+  wait_for "a new volume for $pod" is_volume_deleted "$pod"
   release_pod "$pod"
   if contains "$pods" "$pod"; then wait_for "$pod to catch up" rejoin "$pod"; fi
 done
