@@ -9,8 +9,11 @@ import { ReceiveBuffer } from '../../../transport/portable.ts';
 export const PROTOCOL_HEADER = 0x71;
 /** The lowest admin request kind. Lower kinds are replica-to-replica requests. */
 export const FIRST_ADMIN_KIND = 32;
-/** The byte that follows {@link PROTOCOL_HEADER}. */
-export const PROTOCOL_VERSION = 3;
+/**
+ * The byte that follows {@link PROTOCOL_HEADER}. Version 3 is skipped: a TLS port would take it for
+ * the start of a TLS record, and the client would lose its hint about the missing TLS options.
+ */
+export const PROTOCOL_VERSION = 4;
 
 /** Response frame kinds. */
 export const ResponseKind = Object.freeze({ Result: 0, Error: 255 } as const);
