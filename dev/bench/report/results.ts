@@ -77,7 +77,7 @@ export function hasFullCollection(series: Series): boolean {
 }
 
 /** Why a row cannot be published, or `null` if it can. */
-export function flawOf({ id, kind, ours, baselines }: RowResult): string | null {
+function flawOf({ id, kind, ours, baselines }: RowResult): string | null {
   const all = [...ours, ...baselines];
   if (all.some(({ samples }) => samples.length < MIN_ROUNDS)) {
     return `${id} has fewer than ${MIN_ROUNDS} rounds`;
