@@ -122,6 +122,11 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     'UNKNOWN link-broken:a',
     { a: cannotReach('b', 'c') },
   ],
+  'a stalled disk, and lost large messages to the other follower': [
+    { b: STALLED },
+    'UNKNOWN disk-stalled:b link-broken:c',
+    { a: cannotReach('c') },
+  ],
   'a one-way link between followers': [{}, 'AT RISK link-broken:b', { b: cannotReach('c') }],
   'a server that no peer can reach': [
     {},

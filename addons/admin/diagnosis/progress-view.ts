@@ -149,9 +149,11 @@ function assessCommits(
   if (leaderReport.commitWaitMs >= PROGRESS_WINDOW_MS) return 'not-committed';
   // The first large write would stall and block all later writes.
   const { voters, working } = cluster.counts;
-  return toleranceOf({ voters, working: working - leaderReport.unreachable.length }) < 0
-    ? 'unknown'
-    : 'accepted';
+  const stalled = cluster.servers.filter(
+    (one) => one.isVoter && one.isWorking && one.status?.diskStall,
+  );
+  const unable = new Set([...leaderReport.unreachable, ...stalled].map(({ id }) => id));
+  return toleranceOf({ voters, working: working - unable.size }) < 0 ? 'unknown' : 'accepted';
 }
 
 /** Callers wait for their own replica's state machine or, with Raft nodes, for the leader's. */
