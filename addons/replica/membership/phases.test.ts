@@ -149,7 +149,7 @@ describe('init', () => {
     expect(a.waitingFor).toMatch(reason);
   });
 
-  it('fails if a peer has a cluster, and goes on to join that one', () => {
+  it('fails if a peer has a cluster, and then joins that cluster', () => {
     const responses = responsesOf(member('b'), new Error(''));
     expect(initializing('a').step({ kind: 'identified', responses }, EMPTY)).toMatchObject([
       refused('b already belongs to one'),
