@@ -1,6 +1,6 @@
 import { AdminClient, dialerOver } from '../../../addons/admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../../../addons/admin/requests/bodies.ts';
-import type { AdminRequest } from '../../../addons/admin/requests/request.ts';
+import type { SendAdminRequest } from '../../../addons/admin/reset/allow-reset.ts';
 import type { Random } from '../../../internal/random.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
@@ -8,25 +8,22 @@ import type { SimNetwork } from '../../../testing/sim/network/network.ts';
 import { SimStreamLayer } from '../../../testing/sim/network/sim-stream-layer.ts';
 import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 
-/** Sends a request to a server's admin API. */
-export type Call = <Body, Reply>(
-  address: ServerAddress,
-  request: AdminRequest<Body, Reply>,
-  payload: Body,
-  timeoutMs: number,
-) => Promise<Reply>;
-
 /** Starts a subcommand in its own process at `from`. The caller must advance time. Never rejects. */
 export function startAdminCommand<T>(
   network: SimNetwork,
   from: ServerAddress,
   random: Random,
-  command: (call: Call) => Promise<T>,
+  command: (call: SendAdminRequest) => Promise<T>,
 ): Promise<T | Error> {
   const process = new SimProcess(network.scheduler, 'command');
   const layer = new SimStreamLayer(network, process, from, random);
   const client = new AdminClient(dialerOver(layer), process, '');
-  const call: Call = async (address, { kind, name, readResult }, payload, timeoutMs) => {
+  const call: SendAdminRequest = async (
+    address,
+    { kind, name, readResult },
+    payload,
+    timeoutMs,
+  ) => {
     const body = await client.call(address, { kind, body: encodeBody(payload), timeoutMs });
     return decodeBody(name, body, readResult);
   };

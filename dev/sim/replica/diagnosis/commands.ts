@@ -10,6 +10,7 @@ import {
 } from '../../../../addons/admin/requests/health-check.ts';
 import { CHANGE_MEMBERS } from '../../../../addons/admin/requests/members.ts';
 import { STATUS } from '../../../../addons/admin/requests/status.ts';
+import type { SendAdminRequest } from '../../../../addons/admin/reset/allow-reset.ts';
 import type { Recipient } from '../../../../addons/cli/connection.ts';
 import { isPortClosed } from '../../../../addons/cli/survey/query-server.ts';
 import { Routes } from '../../../../addons/cli/survey/routes.ts';
@@ -19,19 +20,22 @@ import {
 } from '../../../../addons/cli/survey/take-survey.ts';
 import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
 import { asError } from '../../../../raft/errors.ts';
-import { type Call, startAdminCommand } from '../admin-command.ts';
+import { startAdminCommand } from '../admin-command.ts';
 import type { Operator } from '../platform/operator.ts';
 import { CALL_TIMEOUT_MS } from '../platform/subcommands.ts';
 
 /** Runs a subcommand in its own process on the operator's machine. */
-function run<T>(operator: Operator, command: (call: Call) => Promise<T>): Promise<T | Error> {
+function run<T>(
+  operator: Operator,
+  command: (call: SendAdminRequest) => Promise<T>,
+): Promise<T | Error> {
   const { network, service } = operator.site;
   const from = service.nameOf('operator');
   return operator.waitForExit(startAdminCommand(network, from, operator.random, command));
 }
 
 /** Queries servers directly: all are replicas with an admin API, and no request is relayed. */
-function newStatusClient({ site }: Operator, call: Call): SurveyClient {
+function newStatusClient({ site }: Operator, call: SendAdminRequest): SurveyClient {
   const fetchStatus = ({ address }: Recipient): Promise<StatusResponse> =>
     call(address, STATUS, null, HEALTH_PROBE_TIMEOUT_MS).then(
       (status) => ({ kind: 'status', status }),
