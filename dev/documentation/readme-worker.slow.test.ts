@@ -16,12 +16,9 @@ function exampleOf(text: string): Example {
 
 it("builds a snapshot of the README's counter in a worker thread", async () => {
   const [program = ''] = readCodeBlocks(PAGE, 'ts');
-  const [snippet = ''] = readCodeBlocks(PAGE, 'js').filter((text) =>
+  const [snippet = ''] = readCodeBlocks(PAGE, 'ts').filter((text) =>
     text.includes('withSnapshotWorker'),
   );
-  expect(typeErrors(ROOT, [exampleOf(snippet)])).toEqual([]);
-
-  const [imports, creation = ''] = snippet.split('\n\n');
   const module = `
     import { writeFileSync } from 'node:fs';
     import { text } from 'node:stream/consumers';
@@ -29,10 +26,11 @@ it("builds a snapshot of the README's counter in a worker thread", async () => {
     ${COUNTER_CLASS.exec(program)?.[0]}
     ${/export default .*/.exec(snippet)?.[0]}
   `.replace('const state =', "if (!isMainThread) writeFileSync('built', String(this.total)); $&");
-  const main = `${imports}\n${program}`
+  const main = `${snippet}\n${program}`
     .replace(COUNTER_CLASS, '')
-    .replace('const counter = new Counter();', creation)
+    .replace('counter = new Counter()', 'counter = await newCounter()')
     .replace('console.log(', 'await a.raft.snapshot(); $&');
+  expect(typeErrors(ROOT, [exampleOf(main)])).toEqual([]);
 
   const cwd = userDirectory();
   onTestFinished(() => rm(cwd, { recursive: true, force: true }));
