@@ -366,7 +366,11 @@ async function compare(sequence: readonly Step[]): Promise<void> {
       }
       expect(fake.view()).toEqual(real.view());
       // A real node waits only so long for its state machine, and a fake node ignores timeouts.
-      if (leader.state() === RaftState.Shutdown) for (const { fsm } of [real, fake]) fsm.resume();
+      if (leader.state() === RaftState.Shutdown) {
+        for (const { fsm } of [real, fake]) fsm.resume();
+        // Otherwise, only the fake node would finish its command before the next call.
+        await settle();
+      }
     }
   } finally {
     for (const fsm of fsms) fsm.resume();
@@ -432,4 +436,14 @@ it('behaves like a real node that has removed itself and waits for its state mac
   const step = { command: 'valid', server: 'self', timeout: 'none', offset: 0 } as const;
   const names = ['pauseFSM', 'apply', 'removeServer', 'apply', 'apply', 'apply', 'apply'] as const;
   await compare(names.map((name) => ({ ...step, name })));
+});
+
+it('counts a command that finishes during shutdown as applied, like a real node', async () => {
+  const step = { command: 'valid', server: 'self', timeout: 'none', offset: 0 } as const;
+  await compare([
+    { ...step, name: 'pauseFSM' },
+    { ...step, name: 'apply' },
+    { ...step, name: 'shutdown', offset: 1 },
+    { ...step, name: 'waitForApplied' },
+  ]);
 });
