@@ -21,7 +21,7 @@ const BAR_HEIGHT = 18;
 const LINE_HEIGHT = 22;
 const ROW_HEIGHT = 86;
 const HEADER_HEIGHT = 66;
-const FOOTER_HEIGHT = 32;
+const FOOTER_HEIGHT = 38;
 /** The chart sets its own background, because the web page's theme may differ from the system's. */
 const STYLE = `<style>
   svg { background: #ffffff; color: #1f2328; }
@@ -112,7 +112,8 @@ export function renderChart({ rows, machine }: Results): string {
   const heading = 'quorate with LMDB, and hashicorp/raft (Go) with BoltDB';
   const footer = [
     'Bars show the median round, and lines span the lowest and the highest. Each comparison has its own scale.',
-    `Three servers share ${machine.cores} cores, and sync every write. Node ${machine.node}. Go uses the fastest of the settings tried.`,
+    `Three servers share ${machine.cores} cores, and sync every write. Node ${machine.node}.`,
+    'Both sides use default Raft settings for snapshots and failover. Elsewhere, Go uses the fastest settings tried.',
   ].join('\n');
   const drawn: PlotElement = Plot.plot({
     document: parseHTML('<!doctype html><html><body></body></html>').document,

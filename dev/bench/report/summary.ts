@@ -137,7 +137,8 @@ const VERDICTS_CAPTION =
   'The table shows which side did better with each pair of log stores. It names a winner only if ' +
   'every round of one side beat every round of the other, and the medians differ by more than 5%. ' +
   'An empty cell was not measured. Workloads with a round trip compare median write latency, and ' +
-  'snapshot workloads compare p99 latency. Writers and readers on loopback compare throughput. ' +
+  'the 400 MB snapshots compare p99 latency. The snapshot transfer and failover compare elapsed ' +
+  'time. Writers and readers on loopback compare throughput. ' +
   "The Raft API's workloads take no snapshots unless their description says so.";
 
 function formatVerdicts(rows: readonly RowResult[]): string {
