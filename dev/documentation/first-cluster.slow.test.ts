@@ -6,6 +6,8 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readText } from '../lint/source-tree.ts';
+import { INTERRUPT_WHEN_LISTENING } from '../processes/cluster/interrupt.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { codeBlocks } from './code-blocks.ts';
 import { extractExamples, transpileExample } from './programs.ts';
@@ -50,14 +52,13 @@ function start(name: string, args: readonly string[]): Promise<string> {
   return next();
 }
 
-async function stop(name: string, signal: NodeJS.Signals): Promise<number | null> {
+/** Returns the exit code, or the name of the signal that killed the server. */
+async function stop(name: string, signal: NodeJS.Signals): Promise<number | string | null> {
   const { child } = terminals.get(name) ?? {};
   terminals.delete(name);
-  if (child === undefined || child.exitCode !== null) return child?.exitCode ?? null;
-  const closed = once(child, 'close');
-  child.kill(signal);
-  const [code] = await closed;
-  return code;
+  if (child === undefined) return null;
+  if (child.kill(signal)) await once(child, 'close');
+  return child.exitCode ?? child.signalCode;
 }
 
 /** Enters a line, following leader redirects and retrying during elections as a user would. */
@@ -117,4 +118,11 @@ it('runs the Raft API tutorial, including a leader failover and a lost disk', as
   await rm(join(directory, 'data/a'), { recursive: true });
   await follow(lostDisk);
   for (const name of ['a', 'b', 'c']) expect(await stop(name, 'SIGINT')).toBe(0);
+});
+
+it('shuts down gracefully on a SIGINT that arrives as soon as the server is listening', async () => {
+  await start('a', [...INTERRUPT_WHEN_LISTENING, 'server.mjs', 'a', await freeAddress()]);
+  const { child } = terminals.get('a') ?? {};
+  await expect.poll(() => child?.exitCode ?? child?.signalCode).not.toBeNull();
+  expect(child).toMatchObject({ exitCode: 0, signalCode: null });
 });

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { parseCurl } from '../../dev/documentation/curl.ts';
 import { readCodeBlocks } from '../../dev/documentation/page-service.ts';
 import {
@@ -12,11 +12,22 @@ import {
   startService,
   urlOf,
 } from '../../dev/processes/cluster/http-service.ts';
+import { INTERRUPT_WHEN_LISTENING } from '../../dev/processes/cluster/interrupt.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
-import { killChildren, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
+import {
+  killChildren,
+  Program,
+  runProgram,
+  startProgram,
+} from '../../dev/processes/cluster/program.ts';
 import { NAMES } from '../demo/servers.ts';
 
 afterEach(killChildren);
+
+/** Sends SIGINT to a server as soon as it is listening, and returns its exit code. */
+function interrupt(script: string, args: readonly string[]): Promise<number | null> {
+  return new Program([process.execPath, ...INTERRUPT_WHEN_LISTENING, script, ...args]).exited;
+}
 
 describe('examples/kv', () => {
   it('runs the shell session in examples/README.md', async () => {
@@ -36,6 +47,14 @@ describe('examples/kv', () => {
     const data = join(servers.directory, 'node1');
     const backup = runProgram('dist/bundle/addons/cli/main.js', ['backup', data, `${data}-backup`]);
     expect(await backup).toMatchObject({ code: 0 });
+  });
+
+  it('shuts down gracefully on a SIGINT that arrives as soon as it is listening', async () => {
+    await using servers = await startService(example('examples/kv/server.js'), NAMES);
+    await servers.stop('node1');
+    const [, port = ''] = servers.node('node1').address.split(':');
+    const args = ['node1', port, servers.directory];
+    expect(await interrupt('dist/examples/kv/server.js', args)).toBe(0);
   });
 
   it('serves reads and writes on every server and rejects cross-site requests', async () => {
@@ -117,6 +136,13 @@ describe('examples/kv/main.js', () => {
       await killChildren();
       await rm(directory, { recursive: true });
     }
+  });
+
+  it('shuts down gracefully on a SIGINT that arrives as soon as it is listening', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'quorate-kv-'));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    const addresses = ['--raft', await freeAddress(), '--http', await freeAddress()];
+    expect(await interrupt(script, ['--id', 'a', '--data', directory, ...addresses])).toBe(0);
   });
 
   it('rejects --join without --gossip instead of creating a single-server cluster', async () => {

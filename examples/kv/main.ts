@@ -52,8 +52,8 @@ const replica = await startReplica({
 });
 const { hostname: host, port } = new URL(`http://${http}`);
 await storeApp(replica, records).listen({ host, port: Number(port) });
-console.log(`${id} listening on http://${http}`);
 
 for (const event of ['SIGINT', 'SIGTERM']) process.once(event, () => replica.close());
+console.log(`${id} listening on http://${http}`);
 const error = await replica.stopped;
 process.exit(error === null ? 0 : 1);

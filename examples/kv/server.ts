@@ -27,10 +27,10 @@ const replica = await startReplica({
 const app = storeApp(replica, records);
 const httpPort = port + 1000 + ['node1', 'node2', 'node3'].indexOf(id);
 await app.listen({ port: httpPort, host: '127.0.0.1' });
-console.log(`${id} listening on http://127.0.0.1:${httpPort}`);
 
 // "disconnect" fires when the parent process (the demo) exits.
 for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.once(event, () => replica.close());
+console.log(`${id} listening on http://127.0.0.1:${httpPort}`);
 if (process.connected === false) await replica.close();
 const error = await replica.stopped;
 process.exit(error === null ? 0 : 1);

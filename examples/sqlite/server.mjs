@@ -58,9 +58,9 @@ const server = createServer(async (request, response) => {
   }
 });
 await once(server.listen(portOf(id) + 1000, '127.0.0.1'), 'listening');
-console.log(`${id} listening on http://127.0.0.1:${portOf(id) + 1000}`);
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => replica.close());
+console.log(`${id} listening on http://127.0.0.1:${portOf(id) + 1000}`);
 const error = await replica.stopped;
 machine.close();
 process.exit(error === null ? 0 : 1);
