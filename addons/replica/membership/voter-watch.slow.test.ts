@@ -71,6 +71,19 @@ describe('a replacement voter', () => {
     expect(statusOf(all, 'd')?.failureTolerance).toBe(1);
   });
 
+  it('points to the log of an unresponsive voter that is still running', async () => {
+    const all = newReplicas([]);
+    for (const id of ['a', 'b', 'c']) discover(all, id, []);
+    await started(all);
+    // It restarts without its data. Gossip sees it as alive, so the leader never removes it.
+    all.wipe(all.get('a'));
+    discover(all, 'd', []);
+    all.start();
+    await all.run(2 * defaultRemoval(3).after);
+    expect(membersOf(all, 'd')).toEqual(['a', 'b', 'c', 'd']);
+    expect(statusOf(all, 'd')?.waitingFor).toMatch(/a is not responding.*the advice in its log/);
+  });
+
   it('is not ready until the latest membership change is committed', async () => {
     const all = newReplicas([]);
     for (const id of ['a', 'b', 'c']) discover(all, id, []);
