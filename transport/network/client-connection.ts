@@ -10,6 +10,9 @@ import { type StreamConnection, type StreamHandler, writeAll } from '../stream/s
 import { ReceiveBuffer } from './receive-buffer.ts';
 import { type Reader, readRPCReply, VALUES_PER_REPLY, type WireReply } from './wire.ts';
 
+/** A write shows progress only when it has finished, so bulk data is written in such pieces. */
+const PIECE_BYTES = 256 * 1024;
+
 interface PendingCall {
   readonly timeoutMs: number;
   /** Decodes the reply and returns a function that delivers it. Throws if it is malformed. */
@@ -25,6 +28,7 @@ interface PendingCall {
 export class ClientConnection implements StreamHandler {
   readonly target: ServerAddress;
   readonly #stream: StreamConnection;
+  readonly #clock: Clock;
   readonly #buffer = new ReceiveBuffer();
   readonly #pending = new RingBuffer<PendingCall>();
   /** The deadline of the oldest request. */
@@ -36,6 +40,7 @@ export class ClientConnection implements StreamHandler {
   constructor(target: ServerAddress, stream: StreamConnection, clock: Clock) {
     this.target = target;
     this.#stream = stream;
+    this.#clock = clock;
     this.#deadline = new DeadlineTimer(clock, () => this.#expire());
     stream.start(this);
   }
@@ -81,10 +86,35 @@ export class ClientConnection implements StreamHandler {
     if (!writeAll(this.#stream, parts)) this.#drained ??= newDeferred();
   }
 
-  /** Sends raw bytes that follow the last request, such as snapshot data. */
-  write(bytes: Uint8Array): void {
-    if (this.#failure !== null) return;
-    if (!this.#stream.write(bytes)) this.#drained ??= newDeferred();
+  /**
+   * Sends the bulk data of the last request, and resolves with its size in bytes. Such a request has
+   * a long timeout, so the connection is also closed if the peer accepts no data for `stallMs`
+   * (0 for no limit). Rejects if `chunks` throws or the connection closes.
+   */
+  async writeBulk(
+    chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+    stallMs: number,
+  ): Promise<number> {
+    const stall = new DeadlineTimer(this.#clock, () => {
+      const text = `i/o timeout: ${this.target} accepted no data for ${stallMs} ms`;
+      this.destroy(new RaftError('ERR_TRANSPORT_TIMEOUT', text));
+    });
+    let writtenBytes = 0;
+    for await (const chunk of chunks) {
+      for (let offset = 0; offset < chunk.length; offset += PIECE_BYTES) {
+        if (this.#failure !== null) throw this.#failure;
+        if (this.#stream.write(chunk.subarray(offset, offset + PIECE_BYTES))) continue;
+        this.#drained ??= newDeferred();
+        if (stallMs > 0) stall.set(stallMs);
+        try {
+          await this.writable();
+        } finally {
+          stall.cancel();
+        }
+      }
+      writtenBytes += chunk.length;
+    }
+    return writtenBytes;
   }
 
   /** Half-closes the connection, or destroys it if the stream does not support half-close. */

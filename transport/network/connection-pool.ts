@@ -47,6 +47,13 @@ export class ConnectionPool {
     if (idle.length === 0) this.#idle.delete(connection.target);
   }
 
+  /** Removes and returns all pooled connections to `target`. */
+  takeAllTo(target: ServerAddress): ClientConnection[] {
+    const idle = this.#idle.get(target) ?? [];
+    this.#idle.delete(target);
+    return idle;
+  }
+
   /** Removes and returns all pooled connections. */
   takeAll(): ClientConnection[] {
     const all = [...this.#idle.values()].flat();

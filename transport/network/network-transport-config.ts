@@ -5,7 +5,7 @@ import type { StreamLayer } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
 
 /**
- * The default `timeoutScale` in bytes: a snapshot transfer is allowed one `timeout` per 256 KiB.
+ * The default `timeoutScale` in bytes: a large transfer is allowed one `timeout` per 256 KiB.
  * Go: `DefaultTimeoutScale`.
  */
 export const DefaultTimeoutScale = 256 * 1024;
@@ -41,7 +41,7 @@ export interface NetworkTransportConfig {
    * and 1 disables pipelining.
    */
   maxRPCsInFlight?: number;
-  /** The RPC timeout in milliseconds, scaled up for large snapshots; 0 disables it. */
+  /** The RPC timeout in milliseconds, scaled up for large snapshots and entries; 0 disables it. */
   timeout: number;
   /**
    * Encodes timestamps in the go-msgpack 1.1.5 format. Both formats are always accepted when

@@ -188,7 +188,8 @@ export function writeAll(
   chunks: readonly Uint8Array[],
 ): boolean {
   const [only] = chunks;
-  if (chunks.length === 1 && only !== undefined) return stream.write(only);
+  if (only === undefined) return true;
+  if (chunks.length === 1) return stream.write(only);
   if (stream.writeMany !== undefined) return stream.writeMany(chunks);
   let isWritable = true;
   for (const chunk of chunks) isWritable = stream.write(chunk) && isWritable;
