@@ -68,8 +68,8 @@ export const onLeaseTimeout: PeerHandler<'leaseTimer'> = (node, timer, out) => {
 
 /**
  * Once the no-op that follows a restore is committed, shortens the grace period to one lease
- * timeout. The period cannot end immediately, because the reply that caused the commit may be too
- * old to renew the lease.
+ * timeout. The period cannot end immediately, because the replies that committed the no-op may have
+ * arrived more than a lease apart.
  */
 export function shortenRestoreGrace(node: NodeState, leadership: Leadership, now: Now): void {
   const { restoreGrace: grace } = leadership;
