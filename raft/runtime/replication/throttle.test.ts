@@ -75,9 +75,9 @@ it('waits for all replies in a burst before starting the pause', async () => {
   expect(resumed()).toBe(1);
 });
 
-it('pauses only after sending 1.1 times the log growth since the last pause', async () => {
+it('pauses only after sending three times the log growth since the last pause', async () => {
   const { sendBurst, resumed } = setUp();
-  await sendBurst(1.9 * NODE_LIMITS.requestBytes);
+  await sendBurst(0.9 * NODE_LIMITS.requestBytes);
   await sendBurst();
   expect(resumed()).toBe(2);
   await sendBurst();

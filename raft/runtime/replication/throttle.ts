@@ -11,9 +11,9 @@ import type { NodeContext } from '../shared/context.ts';
 const PAUSE_MS = 50;
 /**
  * Replication pauses only if the follower receives entries this many times faster than the log
- * grows, so that it still catches up.
+ * grows, because a follower that lags cannot stand in for one that fails.
  */
-const CATCH_UP_RATIO = 1.1;
+const CATCH_UP_RATIO = 3;
 /** An entry needs this many more bytes in memory than on disk. */
 const MEMORY_OVERHEAD_BYTES = 80;
 /**
