@@ -18,6 +18,11 @@ export const PROTOCOL_VERSION = 4;
 /** Response frame kinds. */
 export const ResponseKind = Object.freeze({ Result: 0, Error: 255 } as const);
 
+/** The ID of a progress frame, which a server sends during a slow request. No request has it. */
+export const PROGRESS_ID = 0;
+/** Requests of this size or more can take long to transfer or replicate. */
+export const LARGE_REQUEST_BYTES = 16 * 1024;
+
 /** One message. */
 export interface Frame {
   /** Matches a response to its request. */

@@ -1,7 +1,7 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
 import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import { RaftError, receivedError } from '../../../internal/raft-error.ts';
-import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import type { StreamConnection, StreamHandler, StreamLayer } from '../../../transport/index.ts';
@@ -9,13 +9,18 @@ import {
   encodeFrame,
   type Frame,
   FrameReader,
+  LARGE_REQUEST_BYTES,
   MAX_RESPONSE_BYTES,
+  PROGRESS_ID,
   PROTOCOL_VERSION,
   ResponseKind,
   truncateErrorText,
 } from './frames.ts';
 
-/** How long requests may wait to be written, in milliseconds, before the connection is closed. */
+/** The slowest transfer that timeouts allow for. It is below the Raft transport's default. */
+const MIN_BYTES_PER_SECOND = 16 * 1024;
+const MAX_ID = 2 ** 32 - 1;
+/** How long requests may wait to be written, beyond their transfer time, in milliseconds. */
 const MAX_CONGESTED_MS = 10_000;
 /** The minimum age at which a response can cause an idle connection to be closed. */
 const MIN_AGE_MS = 1000;
@@ -25,8 +30,18 @@ const NO_RESPONSE_HINT =
 interface PendingRequest {
   readonly kind: number;
   readonly response: Deferred<unknown>;
-  readonly limit: TimerHandle;
+  readonly limit: DeadlineTimer;
   readonly sentMs: number;
+  readonly sizeBytes: number;
+  /** The size of this request and of those that were pending when it was sent. */
+  readonly backlogBytes: number;
+  /** When the timeout started, or last restarted. */
+  startMs: number;
+}
+
+/** Returns the time to allow for a transfer, rounded down so that a small request gets none. */
+function transferMs(sizeBytes: number): number {
+  return Math.floor(sizeBytes / MIN_BYTES_PER_SECOND) * 1000;
 }
 
 /** A connection to one address. A connection error fails all pending requests. */
@@ -41,8 +56,11 @@ class OutboundConnection implements StreamHandler {
   readonly #pending = new Map<number, PendingRequest>();
   readonly #openedMs: number;
   #lastID = 0;
+  #pendingBytes = 0;
   /** When the server last sent something. */
   #lastReceivedMs = Number.NEGATIVE_INFINITY;
+  /** When the server last sent a progress frame. */
+  #lastProgressMs = Number.NEGATIVE_INFINITY;
   /** When write backpressure began; `null` if there is none. */
   #congestedSinceMs: number | null = null;
   #failure: Error | null = null;
@@ -75,18 +93,28 @@ class OutboundConnection implements StreamHandler {
   call(kind: number, body: unknown, timeoutMs: number): Promise<unknown> {
     const nowMs = this.#clock.monotonicMs();
     // A server that sends but never reads seems alive, while every new request stays in memory here.
-    if (nowMs - (this.#congestedSinceMs ?? nowMs) > MAX_CONGESTED_MS) {
-      const text = `i/o timeout: ${this.#address} did not read within ${MAX_CONGESTED_MS} ms`;
+    const maxCongestedMs = MAX_CONGESTED_MS + transferMs(this.#pendingBytes);
+    if (nowMs - (this.#congestedSinceMs ?? nowMs) > maxCongestedMs) {
+      const text = `i/o timeout: ${this.#address} did not read within ${maxCongestedMs} ms`;
       this.destroy(new RaftError('ERR_TRANSPORT_TIMEOUT', text));
     }
     if (this.#failure !== null) return Promise.reject(this.#failure);
-    this.#lastID = (this.#lastID + 1) >>> 0;
+    this.#lastID = (this.#lastID % MAX_ID) + 1;
     const response = newDeferred<unknown>();
     const id = this.#lastID;
     const frame = encodeFrame({ id, kind, body });
     const limit = new DeadlineTimer(this.#clock, () => this.#handleTimeout(id, timeoutMs));
     limit.set(timeoutMs);
-    this.#pending.set(id, { kind, response, limit, sentMs: nowMs });
+    this.#pendingBytes += frame.length;
+    this.#pending.set(id, {
+      kind,
+      response,
+      limit,
+      sentMs: nowMs,
+      sizeBytes: frame.length,
+      backlogBytes: this.#pendingBytes,
+      startMs: nowMs,
+    });
     if (!this.#stream.write(frame)) this.#congestedSinceMs ??= nowMs;
     return response.promise;
   }
@@ -129,10 +157,10 @@ class OutboundConnection implements StreamHandler {
   }
 
   #handleResponse({ id, kind, body }: Frame): void {
+    if (id === PROGRESS_ID) this.#lastProgressMs = this.#lastReceivedMs;
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
-    this.#pending.delete(id);
-    pending.limit.cancel();
+    this.#remove(id, pending);
     if (kind === ResponseKind.Result) pending.response.resolve(body);
     else {
       const { code, message }: Record<string, unknown> = Object(body);
@@ -156,13 +184,38 @@ class OutboundConnection implements StreamHandler {
   #handleTimeout(id: number, timeoutMs: number): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
+    // Data from the server restarts the timeout, but only for as long as the transfer may take.
+    const latestMs = pending.sentMs + transferMs(pending.backlogBytes + this.#frames.heldBytes);
+    const restartMs = Math.min(this.#lastReceivedMs, latestMs);
+    if (restartMs > pending.startMs) {
+      pending.startMs = restartMs;
+      pending.limit.set(Math.max(0, restartMs + timeoutMs - this.#clock.monotonicMs()));
+      return;
+    }
     const text = `i/o timeout: no response from ${this.#address} within ${timeoutMs} ms`;
     const error = new RaftError('ERR_TRANSPORT_TIMEOUT', text);
-    this.#pending.delete(id);
+    this.#remove(id, pending);
     pending.response.reject(error);
-    // If any data arrived after this request was sent, the server is alive and may still respond to
+    // If any data arrived during the timeout, the server is alive and may still respond to
     // the other requests. Otherwise, assume the connection is dead.
-    if (this.#lastReceivedMs < pending.sentMs) this.destroy(error);
+    if (this.#lastReceivedMs <= pending.startMs && !this.#hasSlowTransfer()) this.destroy(error);
+  }
+
+  /**
+   * True if the server has reported progress on a large request. That request's own timeout decides
+   * whether the connection is dead, or every short outage would restart the transfer.
+   */
+  #hasSlowTransfer(): boolean {
+    for (const { sentMs, sizeBytes } of this.#pending.values()) {
+      if (sizeBytes >= LARGE_REQUEST_BYTES) return sentMs < this.#lastProgressMs;
+    }
+    return false;
+  }
+
+  #remove(id: number, { limit, sizeBytes }: PendingRequest): void {
+    this.#pending.delete(id);
+    this.#pendingBytes -= sizeBytes;
+    limit.cancel();
   }
 }
 
@@ -205,7 +258,8 @@ export class RequestClient {
    * `ERR_DIAL`, `ERR_CONNECTION_LOST` or `ERR_TRANSPORT_TIMEOUT`, in which case the outcome is
    * unknown.
    *
-   * @param timeoutMs the response timeout; must be positive
+   * @param timeoutMs the response timeout; must be positive. While large requests or a large
+   *   response are in transit, it restarts whenever the server sends data
    * @param id the server that `body` is addressed to. If a different server rejects the request,
    *   the connection is closed immediately so that the next request resolves the address again
    */

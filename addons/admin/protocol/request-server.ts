@@ -1,7 +1,7 @@
 import { rateLimitLogs } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import type { Clock } from '../../../internal/time/clock.ts';
+import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 import { asError, codeOf } from '../../../raft/internal.ts';
 import type { StreamConnection, StreamHandler, StreamLayer } from '../../../transport/index.ts';
 import {
@@ -15,6 +15,8 @@ import {
 import {
   encodeFrame,
   FrameReader,
+  LARGE_REQUEST_BYTES,
+  PROGRESS_ID,
   PROTOCOL_VERSION,
   type ReceivedFrame,
   ResponseKind,
@@ -25,6 +27,8 @@ import {
 const ITEM_OVERHEAD_BYTES = 256;
 /** Replaces {@link RequestLimits.pendingRequestBytes} for a read-only client. */
 const READER_PENDING_BYTES = 64 * 1024;
+/** The time between progress frames: well below the shortest request timeout of one second. */
+const PROGRESS_INTERVAL_MS = 250;
 
 /** Handles a request. A thrown error is sent to the caller. */
 export type RequestHandler = (
@@ -78,6 +82,9 @@ class InboundConnection implements StreamHandler, LimitedConnection {
   #hasReadVersion = false;
   #inFlight = 0;
   #inFlightBytes = 0;
+  #progressTimer: TimerHandle | null = null;
+  /** True if a frame has been written since the progress timer was set. */
+  #hasWritten = false;
   /** True while the client is not reading responses. */
   #isCongested = false;
   /** True while further requests are deferred to the next event loop iteration. */
@@ -109,6 +116,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
 
   destroy(): void {
     this.#isClosed = true;
+    this.#progressTimer?.cancel();
     this.#stream.destroy();
     this.#limits.remove(this.#usage);
   }
@@ -160,7 +168,25 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     if (started > 0 || this.#usage.bufferedBytes === 0) this.#limits.touch(this.#usage);
     this.#limits.setBufferedBytes(this.#usage, this.#frames.heldBytes);
     this.#limits.watch(this.#usage);
+    if (this.#frames.heldBytes > 0 || this.#inFlightBytes >= LARGE_REQUEST_BYTES)
+      this.#scheduleProgress();
     this.#updateFlowControl();
+  }
+
+  /**
+   * Tells the client that a request is still arriving, or that large ones are still being handled.
+   * The client cannot find out otherwise: socket buffers hide how much has arrived, and a ping would
+   * wait behind the request.
+   */
+  #scheduleProgress(): void {
+    if (this.#isClosed || this.#progressTimer !== null) return;
+    this.#hasWritten = false;
+    this.#progressTimer = this.#options.clock.setTimer(PROGRESS_INTERVAL_MS, () => {
+      if (!this.#hasWritten && !this.#isCongested)
+        this.#write(encodeFrame({ id: PROGRESS_ID, kind: ResponseKind.Result, body: null }));
+      this.#progressTimer = null;
+      if (this.#inFlightBytes >= LARGE_REQUEST_BYTES) this.#scheduleProgress();
+    });
   }
 
   #continueNextTurn(): void {
@@ -225,8 +251,12 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     }
     this.#inFlight -= 1;
     this.#inFlightBytes -= costBytes;
-    if (this.#isClosed) return;
-    if (!this.#stream.write(response)) this.#isCongested = true;
+    if (!this.#isClosed) this.#write(response);
+  }
+
+  #write(frame: Uint8Array): void {
+    this.#hasWritten = true;
+    if (!this.#stream.write(frame)) this.#isCongested = true;
     this.#updateFlowControl();
   }
 
@@ -236,6 +266,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
    */
   #end(): void {
     this.#isClosed = true;
+    this.#progressTimer?.cancel();
     this.#stream.end();
     void this.#stream.closed.then(() => this.#limits.remove(this.#usage));
   }
