@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { Readable } from 'node:stream';
 import { Client, credentials } from '@grpc/grpc-js';
 import {
   AppendEntriesRequest,
@@ -5,6 +8,8 @@ import {
   Configuration,
   defaultConfig,
   type FSM,
+  InstallSnapshotRequest,
+  newLog,
   newRaft,
   type Raft,
   RaftState,
@@ -20,8 +25,8 @@ import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { listen } from './listen.ts';
 import { service } from './service.ts';
 
-async function open() {
-  const { server, transport } = await listen('127.0.0.1', 0, GENEROUS_MS);
+async function open(timeoutMs = GENEROUS_MS) {
+  const { server, transport } = await listen('127.0.0.1', 0, timeoutMs);
   onTestFinished(async () => {
     await transport.close();
     server.forceShutdown();
@@ -43,6 +48,40 @@ describe('conformance', () => {
       });
     }
   }
+});
+
+it('allows one timeout per 256 KiB of entries', async () => {
+  const [caller, server] = [await open(), await open()];
+  const calls = vi.spyOn(Client.prototype, 'makeUnaryRequest');
+  onTestFinished(() => calls.mockRestore());
+  const bytes = new Uint8Array(512 * 1024);
+  const entries = [newLog({ index: 1, term: 1, data: bytes, extensions: bytes })];
+  const earliestMs = Date.now() + 4 * GENEROUS_MS;
+  const reply = caller.appendEntries(
+    'b',
+    server.localAddr(),
+    new AppendEntriesRequest({ entries }),
+  );
+  (await server.consumer().receive()).value?.respond(new AppendEntriesResponse({}), null);
+  await reply;
+  expect(calls.mock.calls[0]).toContainEqual({
+    deadline: expect.toSatisfy((deadlineMs: number) => deadlineMs >= earliestMs),
+  });
+});
+
+it('gives up on a silent connection long before the deadline of a large snapshot', async () => {
+  const settingsFrame = Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0, 0);
+  const silent = createServer((socket) => {
+    onTestFinished(() => void socket.destroy());
+    socket.on('error', () => {}).write(settingsFrame);
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void silent.close());
+  await once(silent, 'listening');
+  const target = `127.0.0.1:${Object(silent.address()).port}`;
+  const request = new InstallSnapshotRequest({ size: 10e9 });
+  const data = Readable.from(Array(10_000).fill(new Uint8Array(1e6)));
+  const caller = await open(50);
+  await expect(caller.installSnapshot('b', target, request, data)).rejects.toThrow(/UNAVAILABLE/);
 });
 
 it("responds to a Go leader's pipeline in order and closes it on the first error", async () => {

@@ -41,7 +41,7 @@ export class GrpcTransport implements Transport, WithPreVote, WithClose {
   /**
    * @param address the advertised address of the gRPC server passed to `register`
    * @param credentials the credentials for outgoing connections
-   * @param timeoutMs the RPC timeout; for snapshots, the timeout per 256 KiB
+   * @param timeoutMs the RPC timeout; for snapshots and entries, the timeout per 256 KiB
    */
   constructor(address: string, credentials: grpc.ChannelCredentials, timeoutMs = 10_000) {
     this.#address = address;
@@ -103,7 +103,11 @@ export class GrpcTransport implements Transport, WithPreVote, WithClose {
   }
 
   appendEntries(_id: string, target: string, request: AppendEntriesRequest) {
-    return this.#unary(target, service.appendEntries, request);
+    let sizeBytes = 0;
+    for (const { data, extensions } of request.entries ?? []) {
+      sizeBytes += (data?.length ?? 0) + (extensions?.length ?? 0);
+    }
+    return this.#unary(target, service.appendEntries, request, sizeBytes);
   }
 
   requestVote(_id: string, target: string, request: RequestVoteRequest) {
@@ -130,7 +134,7 @@ export class GrpcTransport implements Transport, WithPreVote, WithClose {
     data: AsyncIterable<Uint8Array>,
   ): Promise<InstallSnapshotResponse> {
     const { path, requestSerialize: encode, responseDeserialize: decode } = service.installSnapshot;
-    const deadline = Date.now() + this.#timeoutMs * Math.max(1, request.size / DefaultTimeoutScale);
+    const deadline = this.#deadline(request.size);
     let failure: unknown;
     const parts = Readable.from(
       toParts(request, data, (error) => {
@@ -187,17 +191,29 @@ export class GrpcTransport implements Transport, WithPreVote, WithClose {
   #client(target: string): grpc.Client {
     if (this.#requests.closed) throw ErrTransportShutdown;
     const client =
-      this.#clients.get(target) ?? new grpc.Client(target, this.#credentials, CLIENT_OPTIONS);
+      this.#clients.get(target) ??
+      new grpc.Client(target, this.#credentials, {
+        ...CLIENT_OPTIONS,
+        // Without pings, gRPC keeps using a silent connection until TCP gives up.
+        'grpc.keepalive_time_ms': this.#timeoutMs,
+        'grpc.keepalive_timeout_ms': 3 * this.#timeoutMs,
+      });
     this.#clients.set(target, client);
     return client;
+  }
+
+  /** Allows more time for more data, which could otherwise never cross a slow link. */
+  #deadline(sizeBytes: number): number {
+    return Date.now() + this.#timeoutMs * Math.max(1, sizeBytes / DefaultTimeoutScale);
   }
 
   #unary<Request, Reply>(
     target: string,
     { path, requestSerialize, responseDeserialize }: grpc.MethodDefinition<Request, Reply>,
     request: Request,
+    sizeBytes = 0,
   ): Promise<Reply> {
-    const options = { deadline: Date.now() + this.#timeoutMs };
+    const options = { deadline: this.#deadline(sizeBytes) };
     return this.#call(target, (client, done) =>
       client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, options, done),
     );
