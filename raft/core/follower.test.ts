@@ -25,6 +25,16 @@ describe('a follower whose heartbeat timer fires', () => {
     expect(node).toMatchObject({ role: RaftState.Follower, leaderAddress: 'b:1' });
   });
 
+  it('lets others campaign for five election timeouts if its FSM is far behind', () => {
+    const node = newNode();
+    Object.assign(node, { leaderAddress: 'b:1', lastContactMs: 1000, isFsmBehind: true });
+    const endMs = 1000 + 5 * node.config.electionTimeoutMs;
+    campaign(node, endMs - 1);
+    expect(node).toMatchObject({ role: RaftState.Follower, leaderAddress: '' });
+    campaign(node, endMs);
+    expect(node.role).toBe(RaftState.Candidate);
+  });
+
   it('clears the known leader and then starts an election', () => {
     const { log, lines } = recordingLogger();
     const node = newNode({ logger: log });

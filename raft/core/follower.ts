@@ -62,6 +62,19 @@ export function reasonNotToCampaign(node: NodeState): string | null {
   return hasVote(committed, node.self.id) ? null : NOT_A_VOTER_MESSAGE;
 }
 
+/** Long enough for a follower to forget its leader, and for another candidate to ask again. */
+const YIELD_ELECTION_TIMEOUTS = 5;
+
+/**
+ * Returns true while a follower whose FSM is far behind lets others campaign first. As the leader,
+ * it could not complete a write until its FSM had caught up. It does not wait indefinitely, because
+ * its log may be the only one that can win.
+ */
+export function yieldsToOtherCandidates(node: NodeState, now: Now): boolean {
+  const limitMs = YIELD_ELECTION_TIMEOUTS * node.config.electionTimeoutMs;
+  return node.isFsmBehind && timeSinceContactMs(node, now) < limitMs;
+}
+
 /**
  * Starts an election when the leader has been silent for a heartbeat timeout (§5.2). Leader contact
  * does not reset the timer. Instead, a timer that fires too soon after the last contact is set
@@ -94,6 +107,10 @@ export function onHeartbeatTimeout(node: NodeState, now: Now, out: Effects): voi
   if (reason !== null) {
     if (reason !== node.noElectionWarning) node.logger.warn({}, reason);
     node.noElectionWarning = reason;
+    return;
+  }
+  if (yieldsToOtherCandidates(node, now)) {
+    node.logger.warn({}, 'state machine is far behind, postponing election');
     return;
   }
   node.logger.warn(

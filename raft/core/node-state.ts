@@ -132,6 +132,8 @@ export class NodeState {
   isLeaderRestoring = false;
   /** A store operation is stalled, so this server neither campaigns nor grants pre-votes. */
   isDiskStalled = false;
+  /** This follower has exceeded its FSM's backlog limit in order to vote, and is still behind. */
+  isFsmBehind = false;
   /** The last leader declared dead by fast failover. */
   deadLeader: DeadLeader | null = null;
 

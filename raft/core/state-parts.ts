@@ -221,10 +221,7 @@ export class Progress {
   mustSend = true;
   /** The transport supports several requests in flight. */
   canPipeline = true;
-  /**
-   * When the follower last replied, but at most one lease timeout after the request was sent, so
-   * that a stale reply cannot renew the lease.
-   */
+  /** When the follower last replied. */
   lastContactMs: number;
   /** True if the follower's last AppendEntries or heartbeat reply carried this cluster's ID. */
   hasClusterID = false;

@@ -10,7 +10,7 @@ import { type StreamConnection, type StreamHandler, writeAll } from '../stream/s
 import { ReceiveBuffer } from './receive-buffer.ts';
 import { type Reader, readRPCReply, VALUES_PER_REPLY, type WireReply } from './wire.ts';
 
-/** A write shows progress only when it has finished, so bulk data is written in such pieces. */
+/** Bulk data is written in pieces of this size, because only a finished write shows progress. */
 const PIECE_BYTES = 256 * 1024;
 
 interface PendingCall {

@@ -73,6 +73,13 @@ const isGranted = (out: Effects): unknown =>
   'granted' in singleEffect(out, 'reply').reply && singleEffect(out, 'reply').reply;
 
 describe('a follower whose leader has closed all its connections', () => {
+  it('grants pre-votes, but requests none, if its FSM is far behind', () => {
+    const node = newFollower();
+    node.isFsmBehind = true;
+    expect(refuseConnection(node).timers).toEqual([{ timer: 'deadLeader', delayMs: null }]);
+    expect(isGranted(preVoteFor(node, 'c', 1060))).toMatchObject({ granted: true });
+  });
+
   it('dials the leader’s configured address after 30 ms of silence', () => {
     const node = newFollower();
     expect(timersOf(disconnect(node))).toEqual(['deadLeader=31']);

@@ -1,7 +1,7 @@
 import { hasVote, serverOf, votersOf } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
 import type { Effects } from '../effect.ts';
-import { reasonNotToCampaign, timeSinceContactMs } from '../follower.ts';
+import { reasonNotToCampaign, timeSinceContactMs, yieldsToOtherCandidates } from '../follower.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
@@ -72,7 +72,9 @@ export const onLeaderRefuses: Handler<'leaderRefuses'> = (node, { term }, now, o
   );
   setLeader(node, '', '', out);
   // Another disconnect during the dial may have restarted the timer.
-  if (reasonNotToCampaign(node) !== null) return out.cancelTimer('deadLeader');
+  if (reasonNotToCampaign(node) !== null || yieldsToOtherCandidates(node, now)) {
+    return out.cancelTimer('deadLeader');
+  }
   const others = votersOf(node.configurations.latest).filter((server) => server.id !== id);
   const rank = others.findIndex((server) => server.id === node.self.id);
   out.setTimer('deadLeader', INITIAL_DELAY_MS + rank * STAGGER_MS);

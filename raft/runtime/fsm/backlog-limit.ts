@@ -2,7 +2,7 @@ import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import type { NodeContext } from '../shared/context.ts';
 
 /**
- * How often the limit may be raised before the FSM has caught up. Without a maximum, a link that
+ * How many times the limit may be raised before the FSM has caught up. Without a maximum, a link that
  * keeps dropping out would lift the backpressure (invariant 14: bound queues and long tasks).
  */
 const MAX_RAISES = 3;
@@ -32,6 +32,7 @@ export class BacklogLimit {
   /** Returns to the normal limit. Call when the FSM has no backlog. */
   reset(): void {
     this.#raises = 0;
+    this.#context.node.isFsmBehind = false;
   }
 
   /** Waits for `applied`, unless the leader falls silent first and the limit can be raised. */
@@ -45,6 +46,7 @@ export class BacklogLimit {
       const timer = new DeadlineTimer(clock, () => {
         if (leftMs() > 0) return timer.set(leftMs());
         this.#raises += 1;
+        node.isFsmBehind = true;
         resolve();
       });
       timer.set(Math.max(leftMs(), 0));

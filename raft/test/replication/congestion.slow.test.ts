@@ -134,18 +134,26 @@ describe('an 8 MB command', () => {
 });
 
 describe('a follower whose FSM is behind', () => {
-  async function fallBehind(commands: number) {
+  async function fallBehind(commands: number, idleMs = 2000) {
     const cluster = await startCluster();
     const { time, c, write } = cluster;
     c.fsm.onApply = () => c.clock.sleep(10);
     for (let sent = 0; sent < commands; sent += 1000) await time.result(write(1000));
-    await time.pass(2000);
+    await time.pass(idleMs);
     return { ...cluster, backlog: () => c.raft.commitIndex() - c.fsm.index };
   }
 
   it('votes when the leader dies, and accepts the entries of its successor', async () => {
     const { time, b, failOver } = await fallBehind(12_000);
     await failOver(5000);
+    expect(await time.error(b.raft.barrier(), 1000)).toBeNull();
+  });
+
+  it('leaves the election to a faster server, although it has the whole log', async () => {
+    const { time, b, c, failOver } = await fallBehind(10_000, 100);
+    const lastIndex = b.raft.lastIndex();
+    await failOver(5000);
+    expect(c.raft.lastIndex()).toBe(lastIndex);
     expect(await time.error(b.raft.barrier(), 1000)).toBeNull();
   });
 
