@@ -120,6 +120,18 @@ describe('a snapshot', () => {
 });
 
 describe('a large AppendEntries request', () => {
+  it.each([
+    [1, 'ok'],
+    [2, 'term 1 has ended'],
+  ])('ends early only for a newer term: a heartbeat of term %i', async (term, result) => {
+    const { time, append, outcome } = setUp();
+    time.clock.setTimer(
+      5000,
+      () => void append(new AppendEntriesRequest({ term })).catch(() => {}),
+    );
+    expect((await outcome(append())).result).toBe(result);
+  });
+
   it('counts extensions toward its timeout', async () => {
     const { append, outcome } = setUp();
     const entries = [{ ...logOf(1, 1), extensions: data }];
