@@ -62,6 +62,7 @@ export const PROFILE: Profile = Object.freeze({
   chunkBytes: 65_536,
   buffersPerSync: 128,
   transportBytes: TRANSPORT_LIMITS.maxBytes,
+  timeoutScaleBytes: 0,
   retainedSnapshots: 2,
   paddingBytes: 0,
   maxCommandBytes: 1_000,

@@ -8,6 +8,7 @@ import type { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { drawDelay, HEALTHY_NETWORK, type NetworkConditions } from './conditions.ts';
 import { DeliveryCheck } from './delivery-check.ts';
 import { MessageGate, OPEN } from './message-gate.ts';
+import { Uplink } from './uplink.ts';
 
 /** The payload size that fits in one packet on any link. */
 const PACKET_BYTES = 1400;
@@ -44,6 +45,12 @@ export interface NetworkWatcher {
   violated?(rule: string, message: string): void;
 }
 
+/** One end of an established byte stream. See `SimConnection`. */
+export interface StreamEnd {
+  readonly inFlightBytes: number;
+  silence(): () => void;
+}
+
 /** A connection that the network may reset; its user is notified. */
 interface Connection {
   readonly from: ServerAddress;
@@ -53,6 +60,8 @@ interface Connection {
   readonly close?: () => void;
   /** Called when the process at `from` crashes. Its kernel keeps running if `hasPower`. */
   readonly crashed?: (hasPower: boolean) => void;
+  /** Omitted by message-level connections. */
+  readonly stream?: StreamEnd;
 }
 
 /**
@@ -103,6 +112,7 @@ export class SimNetwork {
   readonly #endpoints = new Map<ServerAddress, SimEndpoint>();
   readonly #cuts = new Set<string>();
   readonly #slow = new Map<string, number>();
+  readonly #uplinks = new Map<ServerAddress, Uplink>();
   readonly #swapped = new Map<ServerAddress, ServerAddress>();
   /** The addresses of legacy nodes, which neither send nor check cluster IDs. */
   readonly legacyNodes = new Set<ServerAddress>();
@@ -249,6 +259,30 @@ export class SimNetwork {
   /** Messages between two addresses take `factor` times as long. */
   slowDown(from: ServerAddress, to: ServerAddress, factor: number): void {
     this.#slow.set(`${from}>${to}`, factor);
+  }
+
+  /** Sets the bandwidth that a server's outbound byte streams share. {@link heal} keeps it. */
+  setBandwidth(address: ServerAddress, bytesPerMs: number): void {
+    const uplink = this.#uplinks.get(address);
+    if (uplink === undefined) this.#uplinks.set(address, new Uplink(this.scheduler, bytesPerMs));
+    else uplink.bytesPerMs = bytesPerMs;
+  }
+
+  /** Returns a server's uplink, or `undefined` if its bandwidth has never been limited. */
+  uplinkOf(address: ServerAddress): Uplink | undefined {
+    return this.#uplinks.get(address);
+  }
+
+  /** Returns the open ends of a server's byte streams. */
+  streamsOf(address: ServerAddress): StreamEnd[] {
+    const own = [...this.#connections].filter(({ from }) => from === address);
+    return own.flatMap(({ stream }) => stream ?? []);
+  }
+
+  /** Holds all traffic between two servers for `ms` milliseconds. Their connections survive. */
+  interrupt(one: ServerAddress, other: ServerAddress, ms: number): void {
+    this.#stalledUntilMs.set(`${one}>${other}`, this.scheduler.nowMs + ms);
+    this.#stalledUntilMs.set(`${other}>${one}`, this.scheduler.nowMs + ms);
   }
 
   /** Holds all messages on a link for the next `ms` milliseconds (at most 600). */

@@ -7,6 +7,7 @@ import { oneOf } from '../world/one-of.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import { OPEN } from './message-gate.ts';
 import type { SimNetwork } from './network.ts';
+import type { Flow } from './uplink.ts';
 
 /** Connection error messages, by system error code. */
 const ERROR_MESSAGES = {
@@ -56,16 +57,23 @@ export interface ConnectionRoute {
   readonly isSmooth: boolean;
 }
 
+function lengthOf(segment: Segment): number {
+  return typeof segment === 'string' ? 0 : segment.length;
+}
+
 /** One direction of a connection. Data arrives once and in order, or the connection fails. */
-class Wire {
+class Wire implements Flow {
   readonly #route: ConnectionRoute;
   readonly #arrived: (segment: Segment) => void;
   readonly #onError: (code: SocketErrorCode) => void;
+  /** Segments that are waiting for the sender's uplink. */
+  readonly #unsent: Segment[] = [];
   readonly #sent: SentSegment[] = [];
   /** The gate that may delay delivery. */
   #gate = OPEN;
   readonly #partShare: number;
   #retryMs = FIRST_RETRY_MS;
+  #isSilent = false;
 
   constructor(
     route: ConnectionRoute,
@@ -80,10 +88,42 @@ class Wire {
     this.#partShare = route.isSmooth ? 0 : partShare;
   }
 
+  get unsentBytes(): number {
+    return this.#unsent.reduce((sum, segment) => sum + lengthOf(segment), 0);
+  }
+
   send(segment: Segment): void {
+    if (this.#isSilent) return;
+    const uplink = this.#route.network.uplinkOf(this.#route.from);
+    if (uplink === undefined) return this.#propagate(segment);
+    this.#unsent.push(segment);
+    uplink.enqueue(this);
+  }
+
+  transmit(bytes: number): void {
+    let left = bytes;
+    for (let next = this.#unsent[0]; next !== undefined; next = this.#unsent[0]) {
+      if (typeof next !== 'string' && next.length > left) {
+        if (left > 0) this.#propagate(next.subarray(0, left));
+        this.#unsent[0] = next.subarray(left);
+        return;
+      }
+      this.#unsent.shift();
+      this.#propagate(next);
+      left -= lengthOf(next);
+    }
+  }
+
+  /** Discards everything that is in flight or is sent from now on. */
+  silence(): void {
+    this.#isSilent = true;
+    this.dropLast(Number.POSITIVE_INFINITY);
+  }
+
+  /** Schedules the arrival of a segment that has left the sender. */
+  #propagate(segment: Segment): void {
     const { network, from, to } = this.#route;
-    const bytes = typeof segment === 'string' ? 0 : segment.length;
-    if (this.#gate.isOpen) this.#gate = network.nextGate(from, to, bytes);
+    if (this.#gate.isOpen) this.#gate = network.nextGate(from, to, lengthOf(segment));
     const latencyMs = network.latencyMs(from, to) ?? FIRST_RETRY_MS;
     const atMs = network.scheduler.nowMs + latencyMs;
     const lastMs = this.#sent.at(-1)?.atMs ?? 0;
@@ -94,13 +134,15 @@ class Wire {
   /** Discards up to `count` of the most recently sent bytes. */
   dropLast(count: number): void {
     for (let left = count; left > 0; ) {
-      const last = this.#sent.pop();
+      const sent = this.#unsent.length === 0 ? this.#sent.pop() : undefined;
+      const last = sent?.segment ?? this.#unsent.pop();
       if (last === undefined) return;
-      const length = typeof last.segment === 'string' ? 0 : last.segment.length;
-      if (typeof last.segment !== 'string' && length > left) {
-        this.#sent.push({ ...last, segment: last.segment.subarray(0, length - left) });
+      if (typeof last !== 'string' && last.length > left) {
+        const segment = last.subarray(0, last.length - left);
+        if (sent === undefined) this.#unsent.push(segment);
+        else this.#sent.push({ ...sent, segment });
       }
-      left -= length;
+      left -= lengthOf(last);
     }
   }
 
@@ -215,11 +257,29 @@ export class SimConnection implements StreamConnection {
       reset: () => this.break('ECONNRESET'),
       close: () => this.#closeByProxy(),
       crashed: (hasPower) => (hasPower ? this.#hangUp() : this.#losePower()),
+      stream: this,
     });
   }
 
   get closed(): Promise<void> {
     return this.#closed.promise;
+  }
+
+  /** Bytes that this end has written and the peer has not read. */
+  get inFlightBytes(): number {
+    return this.#inFlightBytes;
+  }
+
+  /**
+   * Drops all traffic in both directions without notifying either end, like a firewall that has
+   * lost its state. Returns a function that fails both ends, as their kernels eventually would.
+   */
+  silence(): () => void {
+    const ends = this.#peer === null ? [this] : [this, this.#peer];
+    for (const end of ends) end.#wire.silence();
+    return () => {
+      for (const end of ends) end.break('ETIMEDOUT');
+    };
   }
 
   /** Joins two ends. */

@@ -210,3 +210,85 @@ describe('NetworkTransport on simulated streams', () => {
   });
   it.each(cases.map((c) => [c.name, c] as const))('%s', (_name, { run }) => run());
 });
+
+/** Like {@link connect}, and can open further connections from `a`. */
+async function connectMany() {
+  const world = await connect();
+  const dial = async (address: string, { layer } = world.listen(address)) => {
+    const dialed = world.a.layer.dial(address, 100);
+    const accepted = layer.accept().catch(() => layer.accept());
+    await world.run(20);
+    const atPeer = new RecordingHandler();
+    (await accepted).start(atPeer);
+    return { near: await dialed, atPeer };
+  };
+  return { ...world, dial };
+}
+
+describe('a limited uplink', () => {
+  const TEXT = Array.from({ length: 2000 }, (_, i) => String(i).padStart(5)).join('');
+
+  it('divides its bandwidth among the connections to all peers', async () => {
+    const { network, near, atB, dial, run } = await connectMany();
+    const toC = await dial('c');
+    network.setBandwidth('a', 10);
+    for (const connection of [near, toC.near]) {
+      connection.write(utf8(TEXT));
+      connection.end();
+    }
+    await run(1020);
+    expect([atB.text.length, toC.atPeer.text.length]).toEqual([5000, 5000]);
+    await run(1000);
+    for (const { text, events } of [atB, toC.atPeer]) {
+      expect({ text, events }).toEqual({ text: TEXT, events: ['ended'] });
+    }
+  });
+
+  it('does not limit inbound traffic', async () => {
+    const { network, far, atA, run } = await connect();
+    network.setBandwidth('a', 10);
+    far.write(utf8(TEXT));
+    await run(20);
+    expect(atA.text).toBe(TEXT);
+  });
+
+  it('sends its backlog when the limit is lifted', async () => {
+    const { network, near, atB, run } = await connect();
+    network.setBandwidth('a', 10);
+    near.write(utf8(TEXT));
+    network.setBandwidth('a', Number.POSITIVE_INFINITY);
+    await run(50);
+    expect(atB.text).toBe(TEXT);
+  });
+
+  it('loses its backlog in a power loss', async () => {
+    const { network, near, atB, run } = await connect();
+    network.setBandwidth('a', 10);
+    near.write(utf8(TEXT));
+    await run(120);
+    network.crashed('a', false);
+    network.powerOn('a');
+    await run(2000);
+    expect(atB.text).toBe(TEXT.slice(0, 1000));
+  });
+});
+
+describe('a silent connection', () => {
+  it('delivers neither data nor a close, while a new connection works', async () => {
+    const { network, b, near, far, atA, atB, dial, run } = await connectMany();
+    near.write(utf8('in flight'));
+    const fail = network.streamsOf('a')[0]?.silence();
+    near.write(utf8('request'));
+    await run(20);
+    far.write(utf8('reply'));
+    far.destroy();
+    const fresh = await dial('b', b);
+    fresh.near.write(utf8('retry'));
+    await run(60_000);
+    expect([atA.text, atB.text, fresh.atPeer.text]).toEqual(['', '', 'retry']);
+    expect(atA.events).toEqual([]);
+    fail?.();
+    await run(20);
+    expect(atA.events).toEqual(['read tcp b: connection timed out']);
+  });
+});

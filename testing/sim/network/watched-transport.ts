@@ -22,7 +22,10 @@ import {
 } from '../../../raft/ports/messages.ts';
 import { type AppendPipeline, RPC } from '../../../raft/ports/transport.ts';
 import { NetworkTransport } from '../../../transport/network/network-transport.ts';
-import type { NetworkTransportConfig } from '../../../transport/network/network-transport-config.ts';
+import {
+  DefaultTimeoutScale,
+  type NetworkTransportConfig,
+} from '../../../transport/network/network-transport-config.ts';
 import type { StreamConnection } from '../../../transport/stream/stream-layer.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import { drawTransportLimits } from '../world/small-limits.ts';
@@ -43,6 +46,8 @@ export interface WatchedTransportOptions {
   readonly random: Random;
   /** The RPC timeout, in virtual milliseconds. */
   readonly timeoutMs: number;
+  /** See `Profile.timeoutScaleBytes`. Default: 0. */
+  readonly timeoutScaleBytes?: number;
   /** See `TransportLimits.maxBytes`. */
   readonly maxBytes: number;
   readonly logger: Logger;
@@ -94,6 +99,9 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   #pendingReplies = 0;
   /** When the node last replied to a request other than a heartbeat. */
   #lastReplyMs = 0;
+  readonly #hasFixedScale: boolean;
+  /** When each pending unpipelined request with entries or a snapshot handed over its last byte. */
+  readonly #writtenMs = new Map<RPCRequest, number>();
   #heartbeatHandler: ((rpc: RPC) => void) | null = null;
 
   constructor(options: WatchedTransportOptions) {
@@ -131,7 +139,16 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     this.#watchedInbox = new WatchedInbox(super.consumer(), (rpc) => this.#watched(rpc));
     this.#sinceMs = network.scheduler.nowMs;
     this.#knowsTargets = shared?.serverAddressProvider === undefined;
+    const { timeoutScaleBytes = 0 } = options;
+    this.#hasFixedScale = timeoutScaleBytes > 0;
+    if (this.#hasFixedScale) this.timeoutScale = timeoutScaleBytes;
     if (shared === undefined) network.listen(address, this);
+  }
+
+  /** The longest that a pending unpipelined transfer has waited since handing over its last byte. */
+  get waitAfterLastByteMs(): number {
+    const { nowMs } = this.#network.scheduler;
+    return nowMs - Math.min(nowMs, ...this.#writtenMs.values());
   }
 
   override consumer(): Channel<RPC> {
@@ -190,11 +207,13 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     args: AppendEntriesRequest,
   ): Promise<AppendEntriesResponse> {
     const request = new AppendEntriesRequest(this.#withAdvertisedAddress(args));
-    return this.#checkResponse(
-      target,
-      request,
-      super.appendEntries(id, target, this.#recordSent(target, request)),
-    );
+    if (request.entries?.length) this.#writtenMs.set(request, this.#network.scheduler.nowMs);
+    // The scale that `installSnapshot` chose for a tiny snapshot must not apply to entries.
+    const { timeoutScale } = this;
+    if (!this.#hasFixedScale) this.timeoutScale = DefaultTimeoutScale;
+    const pending = super.appendEntries(id, target, this.#recordSent(target, request));
+    this.timeoutScale = timeoutScale;
+    return this.#checkResponse(target, request, pending);
   }
 
   override requestVote(
@@ -247,8 +266,9 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   ): Promise<InstallSnapshotResponse> {
     const request = new InstallSnapshotRequest(this.#withAdvertisedAddress(args));
     // Simulated snapshots are tiny but still slow to install, so scale up the timeout.
-    this.timeoutScale = Math.max(args.size, 1) / SNAPSHOT_TIMEOUT_FACTOR;
-    const state = this.#tear(target, data);
+    if (!this.#hasFixedScale) this.timeoutScale = Math.max(args.size, 1) / SNAPSHOT_TIMEOUT_FACTOR;
+    this.#writtenMs.set(request, Number.POSITIVE_INFINITY);
+    const state = this.#tear(target, request, data);
     const sent = this.#recordSent(target, request);
     return this.#checkResponse(target, request, super.installSnapshot(id, target, sent, state));
   }
@@ -299,6 +319,8 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     } catch (error) {
       this.#checkFailure(target, sentMs, error);
       throw error;
+    } finally {
+      this.#writtenMs.delete(request);
     }
   }
 
@@ -355,6 +377,7 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   /** Yields a snapshot's chunks, breaking the connection mid-chunk if a fault is planned. */
   async *#tear(
     target: ServerAddress,
+    request: RPCRequest,
     data: AsyncIterable<Uint8Array>,
   ): AsyncGenerator<Uint8Array, void> {
     for await (const chunk of data) {
@@ -369,5 +392,6 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
       this.#network.breakSnapshot(target);
       yield chunk.subarray(half);
     }
+    if (this.#writtenMs.has(request)) this.#writtenMs.set(request, this.#network.scheduler.nowMs);
   }
 }

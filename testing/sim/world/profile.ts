@@ -89,6 +89,8 @@ export interface Profile {
   readonly limits: NodeLimits;
   /** `maxBytes` of a node's `NetworkTransport`. */
   readonly transportBytes: number;
+  /** `NetworkTransport.timeoutScale`, or 0 to give snapshots of all sizes the same timeout. */
+  readonly timeoutScaleBytes: number;
   /** The chunk size for snapshot reads and writes. */
   readonly chunkBytes: number;
   /** The number of snapshot writes between syncs. */
@@ -193,6 +195,7 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
     restoreGraceMs: 1500,
     readableSinks: true,
     transportBytes: TRANSPORT_LIMITS.maxBytes,
+    timeoutScaleBytes: 0,
   };
   // Mutate in place so that all profiles share a hidden class; invariants read them on every step.
   const profile = Object.assign(drawn, fixed);

@@ -150,5 +150,6 @@ function newTransport(node: SimNode, process: SimProcess): SimTransport | Watche
   const { rpcTimeoutMs: timeoutMs, realTransport, transportBytes: maxBytes } = profile;
   if (!realTransport) return new SimTransport(network, process, address, timeoutMs);
   const own = { random: node.newRandom(), logger: node.newLogger(process) };
-  return new WatchedTransport({ network, process, address, timeoutMs, maxBytes, ...own });
+  const limits = { timeoutMs, timeoutScaleBytes: profile.timeoutScaleBytes, maxBytes };
+  return new WatchedTransport({ network, process, address, ...limits, ...own });
 }

@@ -108,7 +108,8 @@ export class SimFSM implements CheckingFSM {
   /** True if it mirrors the database of a durable FSM. */
   isDurable = false;
   readonly #watcher: FSMWatcher;
-  readonly #pause: (() => Promise<void>) | null;
+  /** Simulates apply latency; `null` applies synchronously. */
+  pauseInApply: (() => Promise<void>) | null;
   /** Simulates restore latency; `null` adds no delay. */
   pauseInRestore: (() => Promise<void>) | null = null;
   /** Simulates a restore that blocks the event loop; `null` does not block. */
@@ -128,7 +129,7 @@ export class SimFSM implements CheckingFSM {
   /** @param pause simulates apply latency; `null` applies synchronously */
   constructor(watcher: FSMWatcher, pause: (() => Promise<void>) | null) {
     this.#watcher = watcher;
-    this.#pause = pause;
+    this.pauseInApply = pause;
   }
 
   /** The current state. */
@@ -195,8 +196,8 @@ export class SimFSM implements CheckingFSM {
 
   #apply(log: Log): MaybePromise<SimResponse> {
     this.checkCommand(log.data);
-    if (this.#pause === null) return this.#applyNow(log);
-    return this.#pause().then(() => this.#applyNow(log));
+    if (this.pauseInApply === null) return this.#applyNow(log);
+    return this.pauseInApply().then(() => this.#applyNow(log));
   }
 
   async #restore(reader: RestoreReader): Promise<void> {
