@@ -33,6 +33,8 @@ export interface SimulationOptions {
   readonly threadShare?: number;
   /** Fraction of processes that overwrite applied entries. Default: 0.2 if unconstrained, else 0. */
   readonly proxyShare?: number;
+  /** Whether the faults include slow uplinks and silent connections, given the real transport. */
+  readonly hasStreamFaults?: boolean;
   /** Whether an operator resizes, restores and recovers the cluster, and replaces disks. */
   readonly hasOperator?: boolean;
   /** Whether the cluster has no ID until it is recovered. Requires a single initial voter. */
@@ -42,6 +44,7 @@ export interface SimulationOptions {
   /**
    * Schedules scripted events. Called after setup, before the run starts. Schedule faults with
    * `cluster.later`, so that none occurs while the run checks that the cluster recovers.
+   * `cluster.endFaults` ends the fault phase before `durationMs`.
    */
   readonly script?: (cluster: SupervisedCluster, random: Random) => void;
   /** Number of trailing trace lines to keep; 0 disables tracing, which is faster. Default 200. */

@@ -32,6 +32,8 @@ import {
   toleratesBlockingRestores,
 } from './clients/user-restore.ts';
 import { Workload } from './clients/workload.ts';
+import { congestedRun, isCongested } from './congestion/congested-runs.ts';
+import { drawHasStreamFaults, StreamFaults } from './congestion/stream-faults.ts';
 import { IdleOperator } from './idle-operator.ts';
 import { Neighbors } from './neighbors.ts';
 import { compactBootstrapEntry } from './operator/migration.ts';
@@ -82,6 +84,7 @@ class Simulation {
   readonly #recoveries = new Recoveries();
   readonly #replacements: Replacements;
   readonly #workload: Workload;
+  readonly #streamFaults: StreamFaults | null;
   readonly #injector: FaultInjector;
   #longestWaitMs = 0;
   #isDecided = true;
@@ -129,6 +132,8 @@ class Simulation {
       // Few runs allow corruption, so those that do inject it often.
       ...(profile.memberChanges || profile.userRestores ? [] : corruptionFaults),
     ];
+    const hasStreamFaults = options.hasStreamFaults && profile.realTransport;
+    this.#streamFaults = hasStreamFaults ? new StreamFaults(this.#cluster) : null;
     const kinds = this.#durable.databases.withFaults(drawn);
     const everyMs = options.faultIntervalMs ?? swarm.everyMs;
     const wanted = options.faultNumbers ?? null;
@@ -136,7 +141,7 @@ class Simulation {
     this.#injector = new FaultInjector(
       this.#cluster,
       randomFor('nemesis'),
-      kinds,
+      this.#streamFaults?.start(kinds) ?? kinds,
       everyMs,
       wanted,
       timing,
@@ -159,7 +164,7 @@ class Simulation {
     this.#workload.start();
     this.#injector.start();
     const { steps, durationMs = DEFAULT_DURATION_MS } = this.#options;
-    if (steps === undefined) await this.#until(() => false, durationMs);
+    if (steps === undefined) await this.#until(() => this.#cluster.faultsHaveEnded, durationMs);
     else await this.#until(() => this.#scheduler.eventsRun >= steps, steps);
     const loadedMs = this.#scheduler.nowMs;
     const newestTerm = this.#checker.facts.newestTermLed;
@@ -206,6 +211,7 @@ class Simulation {
   async #stopFaults(): Promise<void> {
     this.#workload.stop();
     this.#injector.stop();
+    this.#streamFaults?.end();
     this.#durable.databases.clearFaults();
     this.#neighbors?.stop();
     this.#cluster.world.network.shareAdvertisedAddress([]);
@@ -239,6 +245,7 @@ class Simulation {
   async #recoverOne(): Promise<void> {
     this.#workload.stop();
     this.#injector.stop();
+    this.#streamFaults?.end();
     this.#neighbors?.stop();
     await this.#durable.recoverOne(this.#cluster);
   }
@@ -450,6 +457,8 @@ class Simulation {
 export async function runSimulation(options: SimulationOptions): Promise<SimulationResult> {
   if (isUnconstrained(options) && hasOperator(options.seed))
     return new Simulation({ ...options, ...drawOperatorRun(options.seed) }).run();
+  if (isUnconstrained(options) && isCongested(options.seed))
+    return new Simulation({ ...options, ...congestedRun(options.seed) }).run();
   const durableShare = isUnconstrained(options) ? drawDurableShare(options.seed) : 0;
   const builderShare = isUnconstrained(options) ? drawBuilderShare(options.seed) : 0;
   const proxyShare = isUnconstrained(options) ? PROXY_SHARE : 0;
@@ -458,9 +467,10 @@ export async function runSimulation(options: SimulationOptions): Promise<Simulat
   const isRandom = isUnconstrained(options) && run.script === undefined;
   const restores = isRandom ? drawRestores(randomStreams(options.seed)('restores')) : {};
   const threadShare = isRandom ? drawThreadShare(options.seed) : 0;
+  const hasStreamFaults = isRandom && drawHasStreamFaults(options.seed);
   const profile = { ...restores, ...run.profile };
   const shares = { durableShare, builderShare, threadShare, proxyShare };
-  return new Simulation({ ...shares, ...run, profile }).run();
+  return new Simulation({ ...shares, hasStreamFaults, ...run, profile }).run();
 }
 
 /** Formats a failed run's violation and the trace leading up to it. */

@@ -8,6 +8,7 @@ export type Exemption =
   | 'old-cluster-id'
   | 'quorum-lost'
   | 'restore-too-early'
+  | 'silent-after-last-byte'
   | 'target-lost'
   | 'target-not-voter'
   | 'unreadable-sink';
