@@ -1,5 +1,6 @@
 import type { Mutant } from '../mutant.ts';
 import { clientMutants } from './clients.ts';
+import { congestionMutants } from './congestion.ts';
 import { diagnosisMutants } from './diagnosis.ts';
 import { durableMutants } from './durable.ts';
 import { electionMutants } from './elections.ts';
@@ -31,6 +32,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...simulatedDatabaseMutants,
   ...transportMutants,
+  ...congestionMutants,
   ...replicaCommandMutants,
   ...replicaDatabaseMutants,
   ...replicaLockMutants,
