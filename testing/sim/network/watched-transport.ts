@@ -100,7 +100,7 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   /** When the node last replied to a request other than a heartbeat. */
   #lastReplyMs = 0;
   readonly #hasFixedScale: boolean;
-  /** When each pending unpipelined request with entries or a snapshot handed over its last byte. */
+  /** When each pending snapshot was fully written, and when each unpipelined append was started. */
   readonly #writtenMs = new Map<RPCRequest, number>();
   #heartbeatHandler: ((rpc: RPC) => void) | null = null;
 
