@@ -76,6 +76,16 @@ describe('Watchdog', () => {
     expect(expired).toEqual([]);
   });
 
+  it('allows one more tick after a suspension just before the deadline', async () => {
+    const { time, dog: watchdog, expired } = setUp();
+    const watched = watchdog.begin('write');
+    time.scheduler.schedule(TIMEOUT_MS - 20, () => time.clock.pause());
+    time.scheduler.schedule(1000, () => time.clock.resume());
+    time.clock.deliver(1010, () => watchdog.end(watched));
+    await time.pass(2000);
+    expect(expired).toEqual([]);
+  });
+
   it('still reports a hung operation after a suspension', async () => {
     const { time, dog: watchdog, expired } = setUp();
     watchdog.begin('write');
@@ -173,6 +183,43 @@ describe('Watchdog with a saturated thread pool', () => {
     await time.pass(FULL_MS);
     expect(raft.fatal).toBeNull();
     await nodes.close();
+  });
+});
+
+describe.each([60, 150, 400, 1500])('Watchdog on an event loop with %i ms turns', (turnMs) => {
+  /** Watches a hung write with the default timeouts. Callbacks run only between two turns. */
+  function watchHungWrite(poolWaitMs: number) {
+    const time = new VirtualTime();
+    const monotonicMs = () => time.clock.monotonicMs();
+    const setTimer = (delayMs: number, fire: () => void) =>
+      time.clock.setTimer((Math.floor(delayMs / turnMs) + 1) * turnMs, fire);
+    const clock: Clock = {
+      monotonicMs,
+      wallTime: () => time.clock.wallTime(),
+      setTimer,
+      afterIO: (resume) => void setTimer(0, resume),
+      afterThreadPool: (resume) => void setTimer(poolWaitMs, resume),
+    };
+    const events = new Set<string>();
+    const watchdog = new Watchdog(clock, 60_000, () => events.add('expired'), {
+      thresholdMs: 10_000,
+      onStalled: ({ queuedMs, waitedMs }) => events.add(queuedMs > waitedMs / 2 ? 'pool' : 'disk'),
+    });
+    watchdog.begin('write');
+    return { time, events };
+  }
+
+  it('reports a hung disk, and then times out', async () => {
+    const { time, events } = watchHungWrite(0);
+    await time.pass(40_000);
+    expect([...events]).toEqual(['disk']);
+    await time.until(() => events.has('expired'), 'it times out', 150_000);
+  });
+
+  it.each([5000, 1_000_000])('never times out if a thread takes %i ms', async (poolWaitMs) => {
+    const { time, events } = watchHungWrite(poolWaitMs);
+    await time.pass(900_000);
+    expect([...events]).toEqual(['pool']);
   });
 });
 

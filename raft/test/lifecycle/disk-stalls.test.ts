@@ -71,6 +71,22 @@ describe('a stalled disk', () => {
     },
   );
 
+  it('makes a leader step down and stop although all of its timers are late', async () => {
+    const { nodes, time, leader, raft } = await start(3);
+    const setTimer = leader.clock.setTimer.bind(leader.clock);
+    leader.clock.setTimer = (delayMs, fire) => setTimer(delayMs + 150, fire);
+    await time.pass(2000);
+    const gate = freeze(leader);
+    raft.apply(utf8('x'));
+    await time.pass(9000);
+    expect([leader.isLeader, raft.status().diskStall?.operation]).toEqual([true, 'append']);
+    await time.until(() => !leader.isLeader, 'it steps down', 5000);
+    await time.until(() => raft.fatal !== null, 'it stops', 65_000);
+    expect(raft.fatal).toMatchObject({ code: 'ERR_STORE_TIMEOUT' });
+    gate.open();
+    await nodes.close();
+  });
+
   it('makes a leader step down if it stalls the copy of a backup', async () => {
     const gate = new Gate();
     class FrozenSnapshots extends InmemSnapshotStore {
