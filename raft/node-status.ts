@@ -128,9 +128,14 @@ export interface NodeStatus {
   /** Why the latest snapshot attempt failed; `null` if it did not. */
   readonly snapshotFailure: SnapshotFailure | null;
   /**
-   * Why a node that uses `withSnapshotWorker` takes its snapshots on the main thread until it
-   * restarts: the worker thread is unavailable, or has rebuilt a state that differs from the live
-   * state. Otherwise `null`. Every node sets this field; it is optional for hand-written statuses.
+   * Why a node that uses `withSnapshotWorker` has fallen back to snapshots on the main thread, or
+   * `null`. A failed build is reported until a build succeeds. An unavailable thread, or one that has
+   * rebuilt a different state, is reported until the node restarts.
+   *
+   * The code is `ERR_FSM_RESTORE` if the FSM could not restore the previous snapshot. **Keep such a
+   * node running and save its state**, because startup calls the same `restore` method. Otherwise,
+   * the code is `ERR_SNAPSHOT_WORKER`.
+   * Every node sets this field; it is optional for hand-written statuses.
    */
   readonly snapshotWorkerFailure?: Omit<NodeFailure, 'timeMs'> | null;
   /** The fatal error that stopped the current or previous run; `null` if there was none. */

@@ -19,10 +19,15 @@ interface OutputFailure {
   readonly outputError: { readonly message: string; readonly code: string };
 }
 
+/** Reports that the FSM could not restore the base snapshot. It is returned for the same reason. */
+interface RestoreFailure {
+  readonly restoreError: Error;
+}
+
 /** The functions that `thread-main.ts` exports to piscina. */
 export interface ThreadTasks {
   load(module: FSMModule): Promise<void>;
-  build(task: BuildTask): Promise<FileSummary | OutputFailure>;
+  build(task: BuildTask): Promise<FileSummary | OutputFailure | RestoreFailure>;
   releaseMemory(input: null): Promise<void>;
   /** One function serves all requests, because piscina can reorder the first calls of different ones. */
   host(request: HostRequest): Promise<HostResponse>;

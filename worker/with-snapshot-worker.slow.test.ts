@@ -129,12 +129,25 @@ describe.each([
     });
   });
 
+  it('reports a snapshot that the FSM cannot restore until a build succeeds', async () => {
+    const { raft } = await start(await openStore());
+    await snapshotAfter(raft, 'unrestorable');
+    await snapshotAfter(raft, 'x');
+    expect(raft.status().snapshotWorkerFailure).toMatchObject({
+      code: 'ERR_FSM_RESTORE',
+      detail: expect.stringContaining('cannot parse'),
+    });
+    await raft.snapshot();
+    expect(raft.status().snapshotWorkerFailure).toBeNull();
+  });
+
   it('cancels a build for a restore and keeps the thread', async () => {
     const { raft, fallbacks } = await start(await openStore());
     const { error } = await stuckSnapshot(raft, 'writes forever');
     const backup = Buffer.from('{"commands":["restored"]}');
     await raft.restore(backupMeta(backup.length), Readable.from([backup]));
     expect(await error).toMatchObject({ code: 'ERR_SNAPSHOT_CANCELLED' });
+    expect(raft.status().snapshotWorkerFailure).toBeNull();
     expect(await snapshotAfter(raft, 'x')).toMatchObject({ commands: ['restored', 'x'] });
     expect(fallbacks()).toEqual([]);
   });

@@ -1,4 +1,5 @@
 import { onAbort } from '../internal/abort.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import type { WorkerThread } from '../internal/worker-thread.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 import type { SnapshotBuild, SnapshotBuilder } from '../raft/ports/snapshot-builder.ts';
@@ -79,6 +80,10 @@ export class WorkerBuilder implements SnapshotBuilder {
         outputPath,
       };
       const result = await this.#thread.run('build', task, [server.threadPort]);
+      if ('restoreError' in result) {
+        const cause = result.restoreError;
+        throw new RaftError('ERR_FSM_RESTORE', cause.message, { cause });
+      }
       if (!('outputError' in result)) return result;
       const { message, code } = result.outputError;
       throw new SnapshotStoreError(Object.assign(new Error(message), { code }));

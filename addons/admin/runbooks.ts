@@ -21,4 +21,5 @@ export const RUNBOOKS = Object.freeze({
   restoreReplicas: 'docs/operations/backup-and-restore.md#restore-replicas',
   serverMismatch: 'docs/operations/troubleshooting.md#server-id-mismatch',
   stalledDisk: 'docs/operations/troubleshooting.md#a-disk-is-stalled',
+  unrestorableSnapshot: 'docs/operations/troubleshooting.md#a-snapshot-cannot-be-restored',
 });

@@ -131,6 +131,29 @@ tests:
               do: 'Free space or enlarge the disk. Delete nothing in the data directory, but you can move aside/ (left by a reset) to another disk.'
               runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
       - { alertname: QuorateDiskAlmostFull, eval_time: 15m }
+  # Server c has one failed snapshot, and one failed build that the next build clears.
+  - interval: 1m
+    input_series:
+      - { series: 'raft_snapshot_failures{server_id="a"}', values: 0x5 2x7 0x5 }
+      - { series: 'raft_snapshot_worker_failed{server_id="b"}', values: 0x5 1x7 0x5 }
+      - { series: 'raft_snapshot_failures{server_id="c"}', values: 1x20 }
+      - { series: 'raft_snapshot_worker_failed{server_id="c"}', values: 0x8 1x3 0x7 }
+    alert_rule_test:
+      - { alertname: QuorateSnapshotsFailing, eval_time: 10m }
+      - alertname: QuorateSnapshotsFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a' }
+            exp_annotations:
+              summary: 'The snapshots or the snapshot worker of a are failing.'
+              do: 'Do not restart the server, because it may be unable to start again. Run "npx --no-install quorate status ADDRESS" to see the cause and the fix.'
+              runbook: 'docs/operations/troubleshooting.md#snapshots-fail'
+          - exp_labels: { severity: 'warning', server_id: 'b' }
+            exp_annotations:
+              summary: 'The snapshots or the snapshot worker of b are failing.'
+              do: 'Do not restart the server, because it may be unable to start again. Run "npx --no-install quorate status ADDRESS" to see the cause and the fix.'
+              runbook: 'docs/operations/troubleshooting.md#snapshots-fail'
+      - { alertname: QuorateSnapshotsFailing, eval_time: 15m }
   # A server that reports no warning time gets 14 days' notice.
   - interval: 1m
     input_series:

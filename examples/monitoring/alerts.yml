@@ -67,6 +67,14 @@ groups:
           summary: '{{ $labels.server_id }} has less than 1 GB of disk space left, and will stop when the disk is full.'
           do: 'Free space or enlarge the disk. Delete nothing in the data directory, but you can move aside/ (left by a reset) to another disk.'
           runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
+      - alert: QuorateSnapshotsFailing
+        expr: raft_snapshot_failures >= 2 or raft_snapshot_worker_failed == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The snapshots or the snapshot worker of {{ $labels.server_id }} are failing.'
+          do: 'Do not restart the server, because it may be unable to start again. Run "npx --no-install quorate status ADDRESS" to see the cause and the fix.'
+          runbook: 'docs/operations/troubleshooting.md#snapshots-fail'
       - alert: QuorateCertificateExpiring
         # The second line covers servers that report no warning time.
         expr: >-

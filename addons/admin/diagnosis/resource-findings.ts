@@ -80,14 +80,26 @@ export function eventLoopStall({ id, eventLoopDelayMs }: NodeStatus): Problem | 
   return { code: 'event-loop-blocked', cause, advice: [] };
 }
 
-/** Returns a note about a snapshot worker that is no longer used. Snapshots are still taken. */
+/** Returns a note about a snapshot worker that has failed. Snapshots are still taken. */
 export function failedSnapshotWorker({ id, snapshotWorkerFailure }: NodeStatus): Problem | null {
-  if (!snapshotWorkerFailure) return null;
+  if (!snapshotWorkerFailure || snapshotWorkerFailure.code === 'ERR_FSM_RESTORE') return null;
   const cause =
-    `${id} takes its snapshots on the main thread until it restarts: ` +
+    `${id} has fallen back to snapshots on the main thread: ` +
     `${snapshotWorkerFailure.summary}. ` +
     'See docs/operations/troubleshooting.md#the-snapshot-worker-has-failed.';
   return { code: 'snapshot-worker-failed', cause, advice: [] };
+}
+
+function unrestorableSnapshot({ id, snapshotWorkerFailure }: NodeStatus): Problem | null {
+  if (snapshotWorkerFailure?.code !== 'ERR_FSM_RESTORE') return null;
+  return {
+    code: 'snapshot-unrestorable',
+    cause: `The state machine of ${id} failed to restore its own snapshot, so ${id} may be unable to start again.`,
+    advice: [
+      `keep ${id} and every other server running, even if other advice says to stop one. Save the ` +
+        `state through your application now, and then follow ${RUNBOOKS.unrestorableSnapshot}`,
+    ],
+  };
 }
 
 function stalledDisk({ id, diskStall }: NodeStatus): Problem | null {
@@ -157,6 +169,7 @@ export function resourceProblems(
   timeMs: number,
 ): (Problem | null)[] {
   return [
+    unrestorableSnapshot(status),
     crashLoop(status),
     // A state machine that uses the disk stalls with it.
     stalledDisk(status) ?? slowApply(status),

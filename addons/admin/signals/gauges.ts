@@ -49,6 +49,8 @@ export const GAUGES: Readonly<Record<string, Gauge>> = {
     isLeader(status) ? progress.commitWaitMs / 1000 : null,
   'raft.fsm_index': ({ status }) => status.fsmIndex,
   'raft.disk_free_bytes': ({ status }) => status.diskFreeBytes,
+  'raft.snapshot_failures': ({ status }) => status.snapshotFailure?.count ?? 0,
+  'raft.snapshot_worker_failed': ({ status }) => (status.snapshotWorkerFailure ? 1 : 0),
   'raft.certificate_expiry_seconds': ({ status: { certificateExpiryMs: expiryMs } }) =>
     expiryMs === null ? null : expiryMs / 1000,
   'raft.certificate_warning_seconds': ({ status: { certificateWarningMs: warningMs = null } }) =>

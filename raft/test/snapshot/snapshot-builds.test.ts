@@ -217,6 +217,53 @@ describe('a snapshot build', () => {
   });
 });
 
+describe.each([TestBuilder, LargeBuilder])('the status of a node with a %o', (Builder) => {
+  async function setUp() {
+    const faults = new Map<'restore' | 'build', Error>();
+    const builder = new Builder(
+      class extends ListFSM {
+        override async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+          if (faults.has('restore')) throw faults.get('restore');
+          await super.restore(reader);
+        }
+      },
+    );
+    builder.afterBuild = () => {
+      if (faults.has('build')) throw faults.get('build');
+    };
+    const { time, raft } = await startWithLeader(1, { fsm: builder.fsm });
+    await time.result(raft.apply(utf8('x')));
+    const codeAfterSnapshot = async () => {
+      await time.result(raft.snapshot());
+      return raft.status().snapshotWorkerFailure?.code;
+    };
+    expect(await codeAfterSnapshot()).toBeUndefined();
+    return { builder, faults, codeAfterSnapshot };
+  }
+
+  it.each([
+    ['build', new Error('cannot encode'), 'ERR_SNAPSHOT_WORKER'],
+    ['restore', new Error('cannot parse'), 'ERR_FSM_RESTORE'],
+    ['restore', new RaftError('ERR_SNAPSHOT_CORRUPT', 'CRC mismatch'), 'ERR_SNAPSHOT_WORKER'],
+  ] as const)('reports a failed %s (%s) until a build succeeds', async (step, error, code) => {
+    const { faults, codeAfterSnapshot } = await setUp();
+    faults.set(step, error);
+    expect(await codeAfterSnapshot()).toBe(code);
+    faults.clear();
+    expect(await codeAfterSnapshot()).toBeUndefined();
+  });
+
+  it('keeps reporting a failed restore despite later failures', async () => {
+    const { builder, faults, codeAfterSnapshot } = await setUp();
+    faults.set('restore', new Error('cannot parse'));
+    await codeAfterSnapshot();
+    builder.build = () => Promise.reject(new Error('out of memory'));
+    expect(await codeAfterSnapshot()).toBe('ERR_FSM_RESTORE');
+    await builder.close();
+    expect(await codeAfterSnapshot()).toBe('ERR_FSM_RESTORE');
+  });
+});
+
 describe('snapshot build cancellation', () => {
   it('discards a finished build if a user restore intervened', async () => {
     const { time, leader, raft, builder } = await singleNode(LazyFSM);
