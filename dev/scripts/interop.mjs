@@ -7,8 +7,8 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 
 const root = path.resolve(fileURLToPath(import.meta.url), '../../..');
-/** The Go programs: Raft peer, gossip peer, linearizability checker, store tool and API driver. */
-const PROGRAMS = ['peer', 'gossip', 'porcupine', 'stores', 'compare'];
+/** Raft peer, gossip peer, linearizability checker, store tool, API driver and command codec. */
+const PROGRAMS = ['peer', 'gossip', 'porcupine', 'stores', 'compare', 'codec'];
 
 /** Runs a command, and exits with its status if it fails. */
 function run(command, args, options = {}) {

@@ -1,4 +1,9 @@
-/** The state machine. Both the main thread and the snapshot worker import this module. */
+/**
+ * The state machine. Both the main thread and the snapshot worker import this module.
+ *
+ * Do not copy this encoding into a port of a Go service, because msgpackr corrupts go-msgpack data.
+ * See docs/migration/porting-from-go.md#keeping-your-go-encoding.
+ */
 import { pipeline } from 'node:stream/promises';
 import { pack, UnpackrStream, unpack } from 'msgpackr';
 import { type AppliedLog, type BatchingFSM, type FSMSnapshot, LogType } from 'quorate';

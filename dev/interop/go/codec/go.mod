@@ -1,0 +1,8 @@
+module quorate/interop/codec
+
+go 1.24.0
+
+require (
+	github.com/hashicorp/go-msgpack v0.5.5
+	github.com/hashicorp/go-msgpack/v2 v2.1.5
+)

@@ -1,0 +1,148 @@
+/** Runs the porting guide's codec and FSM against the samples in dev/interop/go/codec. */
+import { execFileSync } from 'node:child_process';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { afterAll, describe, expect, it } from 'vitest';
+import { codeBlocks } from '../documentation/code-blocks.ts';
+import { concatenateBlocks, transpileExample } from '../documentation/programs.ts';
+import { readText } from '../lint/source-tree.ts';
+import { userDirectory } from '../processes/cluster/user-directory.ts';
+
+const GUIDE = 'docs/migration/porting-from-go.md';
+const GO_CODEC = 'dev/interop/go/bin/codec';
+const MAX_UINT64 = 2n ** 64n - 1n;
+
+type Convert = (value: unknown) => unknown;
+
+const directory = userDirectory(['@msgpack/msgpack']);
+afterAll(() => rm(directory, { recursive: true, force: true }));
+
+async function importGuide(timeNotBuiltin: boolean) {
+  const section = /^## Keeping your Go encoding\n[\s\S]*?^## /m.exec(readText(GUIDE))?.[0] ?? '';
+  const code = transpileExample(concatenateBlocks(GUIDE, codeBlocks(GUIDE, section)));
+  const configured = code.replace(/(?<=TIME_NOT_BUILTIN = )false/, String(timeNotBuiltin));
+  const path = join(directory, `codec-${timeNotBuiltin}.mjs`);
+  await writeFile(path, `${configured}\nexport { Timestamp };`);
+  return import(path);
+}
+
+const byteByByte = (data: Uint8Array) => Readable.from(Array.from(data, (byte) => Buffer.of(byte)));
+const latin1 = (text: string) => Buffer.from(text, 'latin1');
+
+describe.each([
+  ['default', false],
+  ['WriteExt', false],
+  ['TimeNotBuiltin', true],
+  ['v0.5', true],
+])('with the %s handle', async (handle, timeNotBuiltin) => {
+  const guide = await importGuide(timeNotBuiltin);
+  const { Timestamp, ItemStore, encode, decode, asArray, asEntries, asBytes } = guide;
+  const fromGo = (sample: string) => execFileSync(GO_CODEC, ['write', handle, sample]);
+  const checkInGo = (sample: string, input: Uint8Array) =>
+    execFileSync(GO_CODEC, ['check', handle, sample], { input, stdio: 'pipe' });
+
+  const item = {
+    Key: latin1('\xff'),
+    Value: Buffer.from('1f8bff00c3', 'hex'),
+    Flags: MAX_UINT64,
+    Modified: new Timestamp(1.7e9, 123_456_789),
+  };
+  const tagged = handle === 'v0.5' ? 'Strings' : 'strings';
+  const names = ['__proto__', '\xff', '\xfe', '4', ''];
+  const values = {
+    LastIndex: 7,
+    [tagged]: ['', '\ufeffé😀'],
+    Bytes: [null, ...[0, 15, 16, 65_535, 65_536].map((size) => Buffer.alloc(size, 0xff))],
+    Ints: [0n, -1n, 2n ** 32n, 2n ** 53n + 1n, -(2n ** 63n), 2n ** 63n - 1n],
+    Floats: [0.5, 3, 2 ** 40, 1e300],
+    Times: [
+      Timestamp.zero,
+      new Date(1000),
+      new Date(1005),
+      new Timestamp(-1, 999_999_999),
+      new Timestamp(2 ** 35, 1),
+    ],
+    Lists: [null, [], [true], Array(16).fill(false)],
+    ByName: [null, new Map(), new Map(names.map((name, i) => [latin1(name), i + 1]))],
+    ByID: new Map([
+      [1n, 'a'],
+      [MAX_UINT64, 'b'],
+    ]),
+    Millis: 1.7e12,
+    Pointer: undefined,
+    Omitted: '',
+  };
+
+  it('writes every type in the table', () => {
+    checkInGo('values', encode(values));
+  });
+
+  it('reads every type in the table', () => {
+    const read = guide.asStruct(decode(fromGo('values')));
+    const asMap = (map: unknown, asKey: Convert, asValue: Convert) =>
+      map && new Map(asEntries(map).map(([key, value]: unknown[]) => [asKey(key), asValue(value)]));
+    const converted = {
+      LastIndex: guide.asNumber(read.LastIndex),
+      [tagged]: asArray(read[tagged]).map(guide.asString),
+      Bytes: asArray(read.Bytes).map(asBytes),
+      Ints: asArray(read.Ints).map(guide.asBigInt),
+      Floats: asArray(read.Floats).map(guide.asNumber),
+      Times: asArray(read.Times).map(guide.asTime),
+      Lists: asArray(read.Lists).map(asArray),
+      ByName: asArray(read.ByName).map((map: unknown) => asMap(map, asBytes, guide.asNumber)),
+      ByID: asMap(read.ByID, guide.asBigInt, guide.asString),
+      Millis: guide.asNumber(read.Millis),
+      Pointer: read.Pointer,
+      Omitted: guide.asString(read.Omitted),
+    };
+    expect(converted).toEqual({ ...values, Pointer: null });
+    // toEqual ignores nanoseconds, but Go compares them.
+    checkInGo('values', encode(converted));
+  });
+
+  it('writes decoded values back without conversion', () => {
+    checkInGo('values', encode(decode(fromGo('values'))));
+  });
+
+  it('applies and writes a command with a type byte', () => {
+    const fsm = new ItemStore();
+    fsm.apply({ data: new Uint8Array(fromGo('command')), index: 1 });
+    expect([...fsm.items.values()]).toEqual([item]);
+    checkInGo('command', guide.encodeSetItem(item));
+    const rounded = guide.encodeSetItem({ ...item, Modified: new Date(item.Modified) });
+    expect(() => checkInGo('command', rounded)).toThrow(/expected .* got/);
+  });
+
+  it('restores and persists a snapshot that is a stream of values', async () => {
+    const fsm = new ItemStore();
+    await fsm.restore(byteByByte(fromGo('snapshot')));
+    expect(fsm.items.get('\xff')).toEqual(item);
+    const chunks: Uint8Array[] = [];
+    await fsm.snapshot().persist({ write: async (chunk: Uint8Array) => chunks.push(chunk) });
+    checkInGo('snapshot', Buffer.concat(chunks));
+  });
+
+  it('rejects a snapshot that ends anywhere but between records', async () => {
+    const snapshot = fromGo('snapshot');
+    const itemCounts: number[] = [];
+    for (let size = 0; size <= snapshot.length; size++) {
+      const fsm = new ItemStore();
+      const [result] = await Promise.allSettled([
+        fsm.restore(Readable.from([snapshot.subarray(0, size)])),
+      ]);
+      if (result.status === 'fulfilled') itemCounts.push(fsm.items.size);
+    }
+    expect(itemCounts).toEqual([0, 1, 2, 3]);
+  });
+});
+
+it('throws instead of altering a value', async () => {
+  const { encode, decode, asNumber, asString } = await importGuide(false);
+  expect(() => encode(MAX_UINT64 + 1n)).toThrow('64-bit integer');
+  expect(() => encode(new Set([1]))).toThrow('plain object');
+  expect(() => encode(new Date(Number.NaN))).toThrow('valid date');
+  expect(() => decode(Buffer.from('d40000', 'hex'))).toThrow('time extension');
+  expect(() => asNumber(MAX_UINT64)).toThrow('safe integer');
+  expect(() => asString(latin1('\xff'))).toThrow('utf-8');
+});
