@@ -9,9 +9,9 @@ import { freeAddress } from '../dev/processes/cluster/ports.ts';
 const HANG_LIMIT_MS = 60_000;
 
 const program = await bundleProgram(`
-import { appendFileSync, rmSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { Configuration, defaultConfig, newRaft, silentLogger } from './index.ts';
-import { durableMap, startReplica } from './addons/replica/index.ts';
+import { durableMap, replicatedMap, startReplica } from './addons/replica/index.ts';
 import { newInmemSnapshotStore } from './snapshot/index.ts';
 import { newLMDBStore } from './store/lmdb/index.ts';
 import { newWALStore } from './store/wal/index.ts';
@@ -21,9 +21,9 @@ const [disk, otherDisk, scenario, replicaAddress] = process.argv.slice(2);
 const path = disk + '/store';
 const ballast = disk + '/ballast';
 
-function fillDisk() {
+function fillDisk(file = ballast) {
   try {
-    for (;;) appendFileSync(ballast, Buffer.alloc(1e6));
+    for (;;) appendFileSync(file, Buffer.alloc(1e6));
   } catch (error) {
     if (error.code !== 'ENOSPC') throw error;
   }
@@ -62,8 +62,8 @@ async function runNode(openStore) {
   await reopened.close();
 }
 
-function startMap(machine) {
-  const options = { cluster: 'c', id: 'a', peers: { a: replicaAddress }, data: otherDisk };
+function startMap(machine, data = otherDisk) {
+  const options = { cluster: 'c', id: 'a', peers: { a: replicaAddress }, data };
   return startReplica({ ...options, logger: silentLogger, machine });
 }
 
@@ -94,12 +94,32 @@ async function createOnFullDisk() {
   await startMap(durableMap(disk + '/map')).catch((error) => console.log(error.code));
 }
 
+async function restartWithUnfinishedSnapshot() {
+  const replica = await startMap(replicatedMap(), disk);
+  await replica.init();
+  await replica.apply({ set: ['before', 1] });
+  const unfinished = disk + '/snapshots/2-9-1000.tmp';
+  mkdirSync(unfinished);
+  await startMap(replicatedMap(), disk).catch((error) => console.log(error.code));
+  console.log(existsSync(unfinished) ? 'kept' : 'deleted');
+  await replica.close();
+  // Whether opening needs space otherwise depends on LMDB's free pages.
+  rmSync(disk + '/raft/lock.mdb');
+  fillDisk(unfinished + '/state.bin');
+  const map = replicatedMap();
+  const restarted = await startMap(map, disk);
+  await restarted.apply({ set: ['after', 2] });
+  console.log(map.size + ' keys');
+  await restarted.close();
+}
+
 await {
   create: createOnFullDisk,
   LMDB: () => runNode(newLMDBStore),
   WAL: () => runNode(newWALStore),
   durableMap: runDurableMap,
   reopen: reopenWithoutLockFile,
+  unfinished: restartWithUnfinishedSnapshot,
 }[scenario]();
 `);
 
@@ -128,4 +148,8 @@ it('rejects with ERR_STORE_FULL when creating a store or map', async (context) =
 
 it('rejects with ERR_STORE_FULL if there is no space for the lock file', async (context) => {
   expect(await run(context, 'reopen')).toBe('ERR_STORE_FULL');
+});
+
+it('restarts a replica whose unfinished snapshot leaves no room to open the log', async (context) => {
+  expect(await run(context, 'unfinished')).toBe('ERR_STORE_LOCKED\nkept\n2 keys');
 });

@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { assertNoGoStoreFiles } from '../../internal/files/go-stores.ts';
 import type { Logger } from '../../internal/log/logger.ts';
+import { hasCause } from '../../raft/internal.ts';
 import { newFileSnapshotStore } from '../../snapshot/index.ts';
+import { DirectoryLock } from '../../store/internal.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import type { ReplicaStore } from './options.ts';
 
@@ -9,6 +11,17 @@ const RETAINED_SNAPSHOTS = 2;
 
 /** Returns the store's path within a replica's data directory. */
 export const storePath = (data: string): string => join(data, 'raft');
+
+/** Deletes the unfinished snapshots of a closed store. Rejects if the directory is in use. */
+async function removeUnfinishedSnapshots(data: string, logger: Logger | null): Promise<void> {
+  const lock = await DirectoryLock.acquire(storePath(data));
+  try {
+    const snapshots = await newFileSnapshotStore(data, RETAINED_SNAPSHOTS, logger);
+    await snapshots.removeLeftovers();
+  } finally {
+    await lock.release();
+  }
+}
 
 /**
  * Opens the stores in a replica's data directory.
@@ -22,7 +35,14 @@ export async function openDirectory(
 ): Promise<Required<ReplicaStore>> {
   // Check before creating the store, so that nothing is written to a Go server's directory.
   await assertNoGoStoreFiles(data);
-  const store = await newWALStore({ path: storePath(data), skipPageChecks });
+  const openLog = () => newWALStore({ path: storePath(data), skipPageChecks });
+  const store = await openLog().catch(async (error: unknown) => {
+    if (!hasCause(error, ['ERR_STORE_FULL'])) throw error;
+    // Opening the log writes to it, before the node can free any space. If this fails, the second
+    // attempt reports that the disk is full or the directory is in use.
+    await removeUnfinishedSnapshots(data, logger).catch(() => {});
+    return await openLog();
+  });
   try {
     const snapshots = await newFileSnapshotStore(data, RETAINED_SNAPSHOTS, logger);
     return Object.assign(store, { snapshots });

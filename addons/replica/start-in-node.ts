@@ -30,8 +30,9 @@ const node: Platform = {
   absolutePath: resolve,
   config: () => ({}),
   newWorkerName: () => `${hostname()}-${pid}-${randomName(systemRandom)}`,
-  async openStore({ id = '', data, skipPageChecks }) {
-    if (data !== undefined) return openDirectory(data, null, skipPageChecks);
+  async openStore({ id = '', data, logger, skipPageChecks }) {
+    if (data !== undefined)
+      return openDirectory(data, logger ? named(logger, 'snapshot') : null, skipPageChecks);
     if (isDisklessWorker({ id }))
       return Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
     throw invalidConfig('set either data (a directory) or store');

@@ -122,8 +122,8 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
 
   /**
    * Discards the partial snapshot, and interrupts pending writes. If removal fails, the call
-   * rejects, and the store retries before the first snapshot after a restart. Does nothing after
-   * `close()`. Go: `FileSnapshotSink.Cancel`.
+   * rejects, and the store retries after a restart. Does nothing after `close()`. Go:
+   * `FileSnapshotSink.Cancel`.
    */
   cancel(): Promise<void> {
     if (this.#outcome !== null) return this.#outcome.catch(() => {});

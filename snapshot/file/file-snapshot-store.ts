@@ -8,6 +8,7 @@ import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { assertString } from '../../internal/validators.ts';
 import type { Configuration } from '../../raft/configuration.ts';
 import { asError, hasCode, performStep } from '../../raft/errors.ts';
+import { reasonOf } from '../../raft/failure.ts';
 import type { ClosableReader } from '../../raft/ports/snapshot.ts';
 import {
   type CorruptionAwareSnapshotStore,
@@ -214,8 +215,9 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
    * Removes partial snapshots left by a crash. Runs at most once, and never rejects, because
    * leftovers only waste space.
    *
-   * Called by the first `create` rather than by `open`, because another program may open the store
-   * while a node is writing a snapshot.
+   * A node calls this when it starts. So does the first `create`, for offline writers and for a
+   * store whose wrapper hides this method. Opening the store must not, because another program may
+   * open it while a node is writing a snapshot.
    *
    * @internal
    */
@@ -230,23 +232,29 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
 
   async #testPermissions(): Promise<void> {
     const path = this.#pathOf('permTest');
-    await (await this.#fileSystem.create(path)).close();
+    try {
+      await (await this.#fileSystem.create(path)).close();
+    } catch (thrown) {
+      // The store must open on a full disk, so that the node can remove its leftovers.
+      if (reasonOf(asError(thrown)).code !== 'ERR_STORE_FULL') throw thrown;
+    }
     await this.#fileSystem.remove(path);
   }
 
   async #removeLeftovers(): Promise<void> {
+    const logFailure = (path: string, thrown: unknown): void => {
+      const error = asError(thrown);
+      this.#logger.error({ path, error }, 'failed to delete temporary snapshot directory');
+    };
     try {
       for (const { name, isDirectory } of await this.#fileSystem.list(this.#path)) {
         if (!isDirectory || !OUR_TEMPORARY_NAME.test(name)) continue;
         this.#logger.warn({ name }, 'found temporary snapshot');
-        await this.#fileSystem.remove(this.#pathOf(name));
+        const path = this.#pathOf(name);
+        await this.#fileSystem.remove(path).catch((thrown: unknown) => logFailure(path, thrown));
       }
     } catch (thrown) {
-      const error = asError(thrown);
-      this.#logger.error(
-        { path: this.#path, error },
-        'failed to delete temporary snapshot directory',
-      );
+      logFailure(this.#path, thrown);
     }
   }
 

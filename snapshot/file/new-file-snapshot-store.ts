@@ -33,9 +33,9 @@ export async function newFileSnapshotStoreWithLogger(
 }
 
 /**
- * Opens a file snapshot store in `base`/snapshots, creating the directory if needed. Cleanup of
- * partial snapshots is deferred until the first new snapshot, so other programs can safely open a
- * running node's store to read it. Go: `NewFileSnapshotStore`.
+ * Opens a file snapshot store in `base`/snapshots, creating the directory if needed. Unfinished
+ * snapshots are deleted only when a node starts on the store, or before its first new snapshot, so
+ * other programs can safely open a running node's store to read it. Go: `NewFileSnapshotStore`.
  *
  * @param base the node's data directory
  * @param retain how many snapshots to keep, 1 or more
