@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream';
+import { unpack } from 'msgpackr';
 import { expect, it } from 'vitest';
 import { encodeCommand, encodeWrite, KeyValueFSM } from './fsm.ts';
 
@@ -19,6 +20,35 @@ it('rejects a snapshot that is truncated at any byte, and keeps its state', asyn
     await expect(fsm.restore(reader)).rejects.toThrow(/truncated|Unexpected end/);
   }
   expect(fsm.records()).toEqual([]);
+});
+
+it('encodes text as bytes only if it starts with a byte order mark', () => {
+  const [plain, marked] = ['é\ufeff', '\ufeffé'];
+  const { changes } = unpack(
+    encodeWrite([
+      [plain, marked],
+      [marked, plain],
+    ]),
+  );
+  expect(changes).toEqual([
+    [plain, Buffer.from(marked)],
+    [Buffer.from(marked), plain],
+  ]);
+});
+
+it('reads commands in which every key and value is stored as bytes', async () => {
+  const write = (key: string, value: Uint8Array | null) =>
+    encodeCommand({ type: 'write', changes: [[Buffer.from(key), value]] });
+  const commands = [
+    write('é', Buffer.from('ü')),
+    write('empty', Buffer.alloc(0)),
+    encodeWrite([['deleted', 'x']]),
+    write('deleted', null),
+    encodeCommand({ type: 'leader', leader }),
+  ];
+  const fsm = new KeyValueFSM();
+  await fsm.restore(Readable.from(commands));
+  expect(Object.fromEntries(fsm.records())).toEqual({ é: 'ü', empty: '' });
 });
 
 it('explains that it cannot read JSON', async () => {

@@ -25,19 +25,32 @@ export interface Leader extends Contact {
   readonly clusterID: string;
 }
 
-/** Keys and values are stored as bytes, because msgpackr can drop a string's byte order mark. */
+/** A key or value in a command: a string, or its UTF-8 bytes. */
+type StoredText = string | Uint8Array;
+
+/** msgpackr can drop a leading byte order mark. Bytes preserve it, but are much slower to encode. */
+function encodeText(text: string): StoredText {
+  return text.startsWith('\ufeff') ? Buffer.from(text) : text;
+}
+
+function decodeText(stored: StoredText): string {
+  return typeof stored === 'string' ? stored : utf8.decode(stored);
+}
+
 type Command =
-  | { readonly type: 'write'; readonly changes: readonly [Uint8Array, Uint8Array | null][] }
+  | { readonly type: 'write'; readonly changes: readonly [StoredText, StoredText | null][] }
   | { readonly type: 'leader'; readonly leader: Leader | null };
 
 /** Encodes a command as MessagePack. A snapshot is a sequence of commands. */
 export const encodeCommand: (command: Command) => Uint8Array = pack;
 
 export function encodeWrite(changes: readonly Change[]): Uint8Array {
-  const bytes = (value: string | null) => (value === null ? null : Buffer.from(value));
   return encodeCommand({
     type: 'write',
-    changes: changes.map(([key, value]) => [Buffer.from(key), bytes(value)]),
+    changes: changes.map(([key, value]) => [
+      encodeText(key),
+      value === null ? null : encodeText(value),
+    ]),
   });
 }
 
@@ -138,8 +151,8 @@ export class KeyValueFSM implements BatchingFSM {
     switch (command.type) {
       case 'write':
         for (const [key, value] of command.changes) {
-          if (value === null) this.#records.delete(utf8.decode(key));
-          else this.#records.set(utf8.decode(key), utf8.decode(value));
+          if (value === null) this.#records.delete(decodeText(key));
+          else this.#records.set(decodeText(key), decodeText(value));
         }
         break;
       case 'leader':

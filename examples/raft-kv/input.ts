@@ -1,8 +1,10 @@
 /** Validates input before it can enter the log, where a bad command would stop every server. */
+import { setImmediate } from 'node:timers/promises';
 import type { FastifyRequest } from 'fastify';
 import { HTTPError } from './http.ts';
 
 const MAX_KEY_LENGTH = 1024;
+const LARGE_BODY_BYTES = 16_384;
 const ADDRESS = /^[\w.:[\]-]+:[1-9]\d*$/;
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -28,8 +30,21 @@ export const contactSchema = {
   },
 };
 
+let lastTurn = Promise.resolve();
+
+/** Resumes each caller in an event loop turn of its own, in call order. */
+function waitForTurn(): Promise<void> {
+  lastTurn = lastTurn.then(() => setImmediate());
+  return lastTurn;
+}
+
 /** Parses the body of a POST as JSON, and any other as text, regardless of the Content-Type. */
-export async function parseBody({ method }: FastifyRequest, body: Buffer): Promise<unknown> {
+export async function parseBody(
+  { method }: Pick<FastifyRequest, 'method'>,
+  body: Buffer,
+): Promise<unknown> {
+  // Parsing, validating and encoding several large bodies in a row would delay Raft's heartbeats.
+  if (body.length >= LARGE_BODY_BYTES) await waitForTurn();
   try {
     return method === 'POST' ? JSON.parse(utf8.decode(body)) : utf8.decode(body);
   } catch {
