@@ -69,6 +69,16 @@ describe('recoverCluster', () => {
     expect(node.fsm instanceof ListFSM && node.fsm.released).toBe(1);
   });
 
+  it.each([
+    ['a', 0],
+    ['ac', 1],
+  ])('warns about old servers only for a list of several: %s', async (members, count) => {
+    const { node } = await stoppedNode();
+    await recover(node, voters(...members));
+    const warnings = node.lines.filter((line) => line.startsWith('warn: recovering several'));
+    expect(warnings).toHaveLength(count);
+  });
+
   it('recovers a node that has only snapshots copied from another node', async () => {
     const cluster = new TestCluster();
     const snaps = await diskSnapshots();
