@@ -192,6 +192,9 @@ export interface RaftNode {
    * it has nearly caught up (thesis §4.2.1). Leader only. Requires protocol version 2 or later. Go:
    * `Raft.AddVoter`.
    *
+   * Add a new server with {@link RaftNode.addNonvoter} first. Otherwise, if the leader changes during
+   * the catch-up, the next leader may refuse the server because it cannot verify the server's data.
+   *
    * A repeated call with the same ID and address shares the running catch-up and its result. Each
    * call has its own `prevIndex` check, and aborting one call does not fail another. Unlike in Go, a
    * later membership change can overtake the catch-up, so await this call if the order matters.
@@ -229,7 +232,8 @@ export interface RaftNode {
    * rejected. Requires protocol version 3. See {@link RaftNode.addVoter} for parameters and errors.
    *
    * As in Go, a voter keeps its vote. Its new address is checked as in `addVoter`, so the server must
-   * be reachable there. Go: `Raft.AddNonvoter`.
+   * be reachable there. For a nonvoter, the call cancels a promotion that is in progress. Go:
+   * `Raft.AddNonvoter`.
    */
   addNonvoter(
     id: ServerID,

@@ -68,9 +68,11 @@ export async function admit(
   const isOurs = joiner.clusterID === raft.clusterID();
   if (!isOurs && joiner.clusterID !== '') throw new Error(`${id} belongs to another cluster`);
 
-  // The joiner may be running on a copy of a live member's data, so never move a member.
+  // The joiner may be running on a copy of a live member's data, so never move a member that has
+  // data or a vote. An empty non-voter may be correcting an address that no leader could reach.
   const member = servers.find((server) => server.id === id);
-  if (member !== undefined && member.address !== joiner.raftAddress) {
+  const mayMove = member?.suffrage === ServerSuffrage.Nonvoter && joiner.lastIndex === 0;
+  if (member !== undefined && member.address !== joiner.raftAddress && !mayMove) {
     const problem = `${id} is a member at ${member.address}, but advertises ${joiner.raftAddress}`;
     throw new Error(`${problem}. If it is that member, restart it with --raft ${member.address}`);
   }
@@ -87,6 +89,12 @@ export async function admit(
     await removal;
     index = removal.index();
     logger.warn({ removed: occupant.id, joiner: id }, 'removed a member that was replaced');
+  }
+  // Any later leader can resume a member's catch-up. Repeating this step would cancel a promotion.
+  if (occupant?.id !== id) {
+    const addition = raft.addNonvoter(id, joiner.raftAddress, index, { signal });
+    await addition;
+    index = addition.index();
   }
   // Repeated calls share one catch-up. If it fails, the joiner's next request starts another.
   raft.addVoter(id, joiner.raftAddress, index, REQUEST_TIMEOUT_MS).catch((error) => {
