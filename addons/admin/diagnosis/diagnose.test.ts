@@ -153,9 +153,14 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     'AT RISK too-many-voters:b',
     { b: { replica: { ...REPLICA, expectedVoters: 1, peers: [] } } },
   ],
-  'one extra voter during a rolling update': [
+  'as many voters as a replica expects': [
     {},
     'HEALTHY',
+    { b: { replica: { ...REPLICA, expectedVoters: 3, peers: [] } } },
+  ],
+  'one more voter than a replica expects': [
+    {},
+    'AT RISK too-many-voters:b',
     { b: { replica: { ...REPLICA, expectedVoters: 2, peers: [] } } },
   ],
   'peers that list a minority': [
