@@ -25,6 +25,7 @@ class DiscoveryCluster {
   /** @param expected 0 for a replica that only joins */
   add(id: ServerID, expected: number): Simulated {
     const replica = this.all.add(id, null);
+    replica.removal = { minVoters: 3 };
     replica.discover = () => ({
       expect: expected,
       others: () => this.#othersOf(id),

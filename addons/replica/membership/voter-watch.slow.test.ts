@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { Register } from '../../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../../dev/sim/replica/simulated-replicas.ts';
-import { defaultRemoval, findDeadVoter, nextDowntime } from './dead-replicas.ts';
+import { isDead, nextDowntime, removalPolicy } from './dead-replicas.ts';
 import { PreferredLeader } from './preferred-leader.ts';
 import { replacedBy } from './voter-watch.ts';
 
@@ -33,15 +33,13 @@ async function started(all: Replicas): Promise<Replicas> {
   return all;
 }
 
-/** Adds a replica with an accurate gossip view. By default, a, b and c are the initial voters. */
-function discover(
-  all: Replicas,
-  id: string,
-  left: readonly string[],
-  initialVoters = ['a', 'b', 'c'],
-): void {
+/** Adds a replica that has an accurate gossip view and removes replaced voters. */
+function discover(all: Replicas, id: string, left: readonly string[]): void {
+  const initialVoters = ['a', 'b', 'c'];
   const others = () => all.replicas.filter((other) => other.id !== id);
-  all.add(id, null).discover = () => ({
+  const replica = all.add(id, null);
+  replica.removal = { minVoters: 3 };
+  replica.discover = () => ({
     expect: initialVoters.includes(id) ? initialVoters.length : 0,
     others: () => new Map(others().map((other) => [other.id, other.address])),
     isAlive: (other) => others().some((one) => one.id === other && one.process !== null),
@@ -58,7 +56,7 @@ function discover(
 describe('a replacement voter', () => {
   it.each([
     ['was closed', ['a'], 10_000],
-    ['was killed', [], 70_000],
+    ['was killed', [], 75_000],
   ])('becomes ready once the member that %s is removed', async (_, left, limitMs) => {
     const all = newReplicas([]);
     for (const id of ['a', 'b', 'c']) discover(all, id, left);
@@ -79,7 +77,7 @@ describe('a replacement voter', () => {
     all.wipe(all.get('a'));
     discover(all, 'd', []);
     all.start();
-    await all.run(2 * defaultRemoval(3).after);
+    await all.run(2 * removalPolicy().after);
     expect(membersOf(all, 'd')).toEqual(['a', 'b', 'c', 'd']);
     expect(statusOf(all, 'd')?.waitingFor).toMatch(/a is not responding.*the advice in its log/);
   });
@@ -130,24 +128,48 @@ describe('voter removal', () => {
 
   it('honors removal.after and removal.minVoters', async () => {
     const all = newReplicas([]);
-    for (const id of ['a', 'b', 'c']) discover(all, id, []);
-    for (const replica of all.replicas) replica.removal = { after: 12_000, minVoters: 2 };
-    await started(all);
-    all.lose(all.get('a'));
-    await all.run(10_000);
-    expect(membersOf(all, 'b')).toEqual(['a', 'b', 'c']);
-    await all.until('the removal of a', () => membersOf(all, 'b')?.length === 2, 10_000);
+    for (const id of ['a', 'b', 'c', 'd', 'e']) discover(all, id, []);
+    for (const replica of all.replicas) replica.removal = { after: 12_000, minVoters: 4 };
+    all.start(all.replicas.slice(0, 3));
+    await all.until('a cluster', () => all.replicas.slice(0, 3).every((one) => one.isReady));
+    all.crash(all.get('a'));
+    all.start([all.get('d')]);
+    await all.until('d ready', () => all.get('d').isReady, 6000);
+    all.start([all.get('e')]);
+    await all.run(4000);
+    expect(membersOf(all, 'b')).toEqual(['a', 'b', 'c', 'd', 'e']);
+    await all.until('e ready', () => all.get('e').isReady, 15_000);
+    expect(membersOf(all, 'e')).toEqual(['b', 'c', 'd', 'e']);
   });
 
-  it('keeps as many voters as discover.expect by default', async () => {
+  it('keeps a dead surplus voter that nothing replaces', async () => {
     const all = newReplicas([]);
-    const ids = ['a', 'b', 'c', 'd', 'e'];
-    for (const id of ids) discover(all, id, [], ids);
+    const ids = ['a', 'b', 'c', 'd'];
+    for (const id of ids) discover(all, id, []);
+    for (const replica of all.replicas) replica.removal = { after: 5000, minVoters: 3 };
+    await started(all);
+    all.crash(all.get('a'));
+    await all.run(20_000);
+    expect(membersOf(all, 'b')).toEqual(ids);
+  });
+
+  it.each([
+    ['was closed', ['a']],
+    ['was killed', []],
+  ])('keeps a replaced voter that %s by default, and refuses it without data', async (_, left) => {
+    const all = newReplicas([]);
+    for (const id of ['a', 'b', 'c', 'd']) discover(all, id, left);
     for (const replica of all.replicas) replica.removal = { after: 5000 };
     await started(all);
-    all.crash(all.get('e'));
+    all.wipe(all.get('a'));
+    // After a restart, the newest voter looks like a replacement.
+    all.crash(all.get('d'));
+    all.start([all.get('d')]);
     await all.run(20_000);
-    expect(membersOf(all, 'a')).toEqual(ids);
+    expect(all.get('d').isReady).toBe(true);
+    all.start();
+    await all.run(5000);
+    expect(runnerOf(all, 'a').waitCodes).toContain('ERR_EMPTY_VOTER');
   });
 
   it('counts downtime from before the election, but also requires missed polls', () => {
@@ -155,10 +177,9 @@ describe('voter removal', () => {
     let downtime = nextDowntime(undefined, { ...round, elapsedMs: 60_000, responded: null });
     const found = [1, 2, 3].map(() => {
       downtime = nextDowntime(downtime, { ...round, responded: false });
-      return findDeadVoter(new Map([...'abcd'].map((id) => [id, downtime])), defaultRemoval(3));
+      return isDead(downtime, removalPolicy());
     });
-    expect(found).toEqual([undefined, undefined, 'a']);
-    expect(findDeadVoter(new Map([['a', downtime]]), defaultRemoval(3))).toBeUndefined();
+    expect(found).toEqual([false, false, true]);
   });
 });
 

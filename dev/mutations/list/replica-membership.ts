@@ -30,10 +30,10 @@ export const replicaMembershipMutants: readonly Mutant[] = [
     test: 'addons/replica/membership/voter-watch.slow.test.ts',
   },
   {
-    name: 'min-voters-ignores-expect',
+    name: 'voters-removed-by-default',
     title: 'a voter on a wrong data path is removed as dead, and then admitted',
     file: 'addons/replica/membership/dead-replicas.ts',
-    find: 'Math.max(3, expect)',
+    find: 'Number.POSITIVE_INFINITY',
     replace: '3',
     search: 'platform',
     test: 'addons/replica/membership/voter-watch.slow.test.ts',

@@ -12,7 +12,7 @@ const SLOW_APPLY_MS = 300;
 
 /** The parsed value of `--replica`. */
 export interface ReplicaSettings
-  extends Pick<AllReplicaOptions<never>, 'peers' | 'discover' | 'priority' | 'tls'> {
+  extends Pick<AllReplicaOptions<never>, 'peers' | 'discover' | 'priority' | 'removal' | 'tls'> {
   /** Injects a bug into `apply`: it is slow, reads the clock, or throws on "poison". */
   readonly bug?: 'slow' | 'clock' | 'throws';
   /** Runs jobs under distributed locks. */

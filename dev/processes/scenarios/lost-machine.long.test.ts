@@ -19,7 +19,7 @@ it('replaces a lost machine with a new one under write load', async () => {
     const bind = id === 'a' ? seed : await freeAddress();
     const seeds = [seed.replace('127.0.0.1', 'localhost')];
     const discover = { bind, seeds, ...(!isSpare && { expect: 3 }) };
-    specs.push({ id, kind: 'ts', isSpare, replica: { discover } });
+    specs.push({ id, kind: 'ts', isSpare, replica: { discover, removal: { minVoters: 3 } } });
   }
   await using cluster = await ProcessCluster.started(specs);
   await using writers = writeTo(cluster, WRITERS, PAUSE_MS);

@@ -78,7 +78,10 @@ function addSuccessor(operator: Operator, lost: Host, id: ServerID): Host {
 }
 
 async function startSuccessor(operator: Operator, lost: Host): Promise<void> {
-  await operator.untilReady([addSuccessor(operator, lost, successorID(operator, lost))]);
+  const id = successorID(operator, lost);
+  if (id !== lost.id && operator.site.service.minVoters === null)
+    await removeStopped(operator, lost, operator.hosts);
+  await operator.untilReady([addSuccessor(operator, lost, id)]);
 }
 
 async function replaceAll(operator: Operator): Promise<void> {
@@ -158,6 +161,15 @@ async function decommission(
   // The platform would restart a replica that stops, and it would join again.
   await operator.stop(host);
   operator.powerOff(host);
+  await removeStopped(operator, host, staying);
+}
+
+/** Removes a stopped replica from the cluster, unless it has already been removed. */
+async function removeStopped(
+  operator: Operator,
+  host: Host,
+  staying: readonly Host[],
+): Promise<void> {
   await operator.retryCall(staying, async (replica) => {
     await replica.sync(CALL_TIMEOUT_MS);
     return replica.leave(host.address, CALL_TIMEOUT_MS).then(

@@ -5,6 +5,7 @@ import type { Fleet } from './fleet.ts';
 import { runPlatform, type Script } from './run.ts';
 import { type Host, storedClusterID } from './service.ts';
 import { backUp, recover, restore } from './subcommands.ts';
+import { addSurplusVoter, rollOutWrongPath } from './wrong-path.ts';
 
 const TWO_PEERS = { size: 2, usesGossip: false };
 /** Long enough for an election, and for gossip to notice a failure. */
@@ -89,3 +90,14 @@ it('recovers from a cluster ID mismatch with a lost server that gossip remembers
     await followAdvice(fleet);
     await expectWrite(fleet, restored);
   }));
+
+it.each(['slow', 'overlapping'] as const)(
+  'loses no write with a surplus voter and %s reboots on a wrong path',
+  (reboots) =>
+    simulate({ size: 3, usesGossip: true }, async (fleet, first) => {
+      await addSurplusVoter(fleet, first);
+      await rollOutWrongPath(fleet, { hosts: fleet.all, reboots, waitMs: 15_000 });
+      expect(fleet.all).toContain(first);
+      await expectWrite(fleet, first);
+    }),
+);

@@ -17,7 +17,7 @@ import { NetworkWithDNS } from './dns.ts';
 import { Fleet } from './fleet.ts';
 import { Neighbor } from './neighbor.ts';
 import { Operator } from './operator.ts';
-import { IDS, PROCEDURES, startAll } from './procedures.ts';
+import { BOOTSTRAP_EXPECT, IDS, PROCEDURES, startAll } from './procedures.ts';
 import { runRandomSteps } from './random-steps.ts';
 import { Service } from './service.ts';
 import { ServiceMonitor } from './service-monitor.ts';
@@ -123,6 +123,8 @@ class PlatformRun {
     const size = oneOf(this.#random, sizes);
     // The procedures scale the cluster by adding and removing replicas that only join.
     const expectsAll = operator.site.usesGossip && !this.#followsProcedures && operator.chance(0.7);
+    if (operator.site.usesGossip && operator.chance(this.#followsProcedures ? 0.6 : 0.25))
+      this.#service.minVoters = expectsAll ? size : BOOTSTRAP_EXPECT;
     await startAll(operator, size, expectsAll ? { expect: size } : undefined);
   }
 

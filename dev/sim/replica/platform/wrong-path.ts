@@ -95,7 +95,9 @@ async function overlapReboots(fleet: Fleet, next: Host | undefined): Promise<voi
 /** Moves one replica or all of them to an empty directory and back, at once or one at a time. */
 export async function useWrongPath(fleet: Fleet, chosen: Host): Promise<void> {
   const { operator } = fleet;
-  const { until, count, usesGossip } = operator.site;
+  const { service, until, count, usesGossip } = operator.site;
+  // A fleet that sets `removal.minVoters` must never start an ID on a second directory.
+  if (service.minVoters !== null) return;
   const scope = oneOf(operator.random, ['one', 'rolling', 'rolling', 'all']);
   const waitMs = oneOf(operator.random, ROLLOUT_WAITS_MS);
   // Most deployments begin on a healthy cluster, which other random steps rarely leave behind.
