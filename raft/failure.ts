@@ -65,11 +65,6 @@ export function reasonOf(error: Error): Reason {
   return newReason(chain.find(isCorruptionError)?.code ?? (isKnown ? codeOf(error) : ''), detail);
 }
 
-/** True if an FSM failed to restore a snapshot, and not because the stored data is corrupt. */
-export function isRestoreFailure(thrown: unknown): boolean {
-  return reasonOf(asError(thrown)).code === 'ERR_FSM_RESTORE';
-}
-
 /** Wraps a storage error as `ERR_STORE_FULL` if the disk is full, or else `ERR_STORE_FAILED`. */
 export function storeError(failure: string, thrown: unknown): RaftError {
   const isFull = reasonOf(asError(thrown)).code === 'ERR_STORE_FULL';

@@ -6,8 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { assert } from '../internal/assert.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { BatchApplyError } from '../raft/apply-failure.ts';
-import { asError, codeOf } from '../raft/errors.ts';
-import { isRestoreFailure } from '../raft/failure.ts';
+import { asError, codeOf, hasCode } from '../raft/errors.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
 import { rebuildSnapshot } from '../raft/runtime/fsm/rebuild-snapshot.ts';
@@ -78,7 +77,8 @@ export const build: ThreadTasks['build'] = async (task) => {
     await rebuildSnapshot(fsm, { base, entries, config: task.config, sink, signal: main.signal });
     return await storeOperation(() => sink.finish());
   } catch (thrown) {
-    if (task.base !== null && isRestoreFailure(thrown))
+    // An FSM that rejects the empty initial state may still restore every stored snapshot.
+    if (task.base !== null && hasCode(thrown, 'ERR_FSM_RESTORE'))
       return { restoreError: cloneableError(thrown) };
     if (!(thrown instanceof SnapshotStoreError)) throw cloneableError(thrown);
     const cause = asError(thrown.cause);

@@ -8,7 +8,7 @@ import type { CountingReader, SnapshotSink } from '../../ports/snapshot.ts';
 import type { SnapshotBuild } from '../../ports/snapshot-builder.ts';
 import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
 import { persistFSM } from '../snapshot/persist.ts';
-import { type RestorableSnapshot, restoreFsm } from '../snapshot/restore-fsm.ts';
+import { CountedReader, type RestorableSnapshot, restoreFsm } from '../snapshot/restore-fsm.ts';
 import { EntryApplier } from './entry-applier.ts';
 
 /** The parts of a {@link SnapshotBuild} that are also available in another thread. */
@@ -63,7 +63,8 @@ export async function rebuildSnapshot(
 
 /**
  * Restores the base snapshot, and checks that `restore` has read all of it. Otherwise the new
- * snapshot would silently lack state, while the live FSM would still look correct.
+ * snapshot would silently lack state, while the live FSM would still look correct. Rejects with
+ * `ERR_FSM_RESTORE` only if the FSM is at fault, and not if the snapshot could not be read.
  */
 async function restoreBase(
   fsm: FSM,
@@ -71,7 +72,9 @@ async function restoreBase(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
+  let opened: CountingReader | undefined;
   async function restore(reader: CountingReader): Promise<void> {
+    opened = reader;
     throwIfError(await fsm.restore(reader));
     if (reader.count() >= base.meta.size) return;
     throw new RaftError(
@@ -80,5 +83,10 @@ async function restoreBase(
         'return a promise that resolves once the whole snapshot has been restored',
     );
   }
-  await restoreFsm({ fsm: { restore }, logger: silentLogger, clock, signal }, base);
+  try {
+    await restoreFsm({ fsm: { restore }, logger: silentLogger, clock, signal }, base);
+  } catch (error) {
+    const readError = opened instanceof CountedReader ? opened.failure : null;
+    throw readError ?? error;
+  }
 }

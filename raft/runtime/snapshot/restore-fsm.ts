@@ -32,7 +32,7 @@ function normalizeChunk(chunk: Uint8Array): Uint8Array {
  * The stream from which an FSM reads its state. Counts bytes, and gives access to the store's own
  * stream.
  */
-class CountedReader implements RestoreReader, CountingReader, ReadCloserWrapper {
+export class CountedReader implements RestoreReader, CountingReader, ReadCloserWrapper {
   readonly meta: SnapshotEnd;
   readonly #held: ReleasableReader;
   readonly #progress: SnapshotProgress;

@@ -219,7 +219,7 @@ describe('a snapshot build', () => {
 
 describe.each([TestBuilder, LargeBuilder])('the status of a node with a %o', (Builder) => {
   async function setUp() {
-    const faults = new Map<'restore' | 'build', Error>();
+    const faults = new Map<'read' | 'restore' | 'build', Error>();
     const builder = new Builder(
       class extends ListFSM {
         override async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
@@ -231,7 +231,16 @@ describe.each([TestBuilder, LargeBuilder])('the status of a node with a %o', (Bu
     builder.afterBuild = () => {
       if (faults.has('build')) throw faults.get('build');
     };
-    const { time, raft } = await startWithLeader(1, { fsm: builder.fsm });
+    const { time, leader, raft } = await startWithLeader(1, { fsm: builder.fsm });
+    const open = leader.snaps.open.bind(leader.snaps);
+    leader.snaps.open = async (id) => {
+      const { meta, reader } = await open(id);
+      async function* read() {
+        yield* reader;
+        if (faults.has('read')) throw faults.get('read');
+      }
+      return { meta, reader: read() };
+    };
     await time.result(raft.apply(utf8('x')));
     const codeAfterSnapshot = async () => {
       await time.result(raft.snapshot());
@@ -244,7 +253,7 @@ describe.each([TestBuilder, LargeBuilder])('the status of a node with a %o', (Bu
   it.each([
     ['build', new Error('cannot encode'), 'ERR_SNAPSHOT_WORKER'],
     ['restore', new Error('cannot parse'), 'ERR_FSM_RESTORE'],
-    ['restore', new RaftError('ERR_SNAPSHOT_CORRUPT', 'CRC mismatch'), 'ERR_SNAPSHOT_WORKER'],
+    ['read', new Error('EIO'), 'ERR_SNAPSHOT_WORKER'],
   ] as const)('reports a failed %s (%s) until a build succeeds', async (step, error, code) => {
     const { faults, codeAfterSnapshot } = await setUp();
     faults.set(step, error);
