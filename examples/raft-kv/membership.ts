@@ -77,14 +77,18 @@ export async function admit(
     throw new Error(`${problem}. If it is that member, restart it with --raft ${member.address}`);
   }
 
+  // addNonvoter skips this check if the Raft port is unreachable. A new server need not be empty:
+  // it may have received a snapshot meant for the member that it replaces.
+  if (member === undefined && !isOurs && joiner.lastIndex > 0) {
+    throw new Error(`${id} has data of unknown origin`);
+  }
+
   const occupant = servers.find(({ address }) => address === joiner.raftAddress);
   if (occupant?.id === id && occupant.suffrage === ServerSuffrage.Voter) {
     return { isVoter: isCommitted, index };
   }
   if (occupant !== undefined && occupant.id !== id) {
     if (occupant.id === self.id) throw new Error(`${id} has the leader's Raft address`);
-    // A replacement need not be empty: it may have received a snapshot meant for the old ID.
-    if (!isOurs && joiner.lastIndex > 0) throw new Error(`${id} has data of unknown origin`);
     const removal = raft.removeServer(occupant.id, index, { signal });
     await removal;
     index = removal.index();

@@ -210,6 +210,19 @@ it.each([
   expect(allLogs()).not.toContain('RemoveServer');
 });
 
+it('refuses a joiner with unknown data even if its Raft port is unreachable', async () => {
+  const [httpAddress, raftAddress] = [await freeAddress(), await freeAddress()];
+  const status = JSON.stringify({ id: 'joiner', clusterID: '', lastIndex: 1, raftAddress });
+  const joiner = createServer((_request, response) => response.end(status));
+  onTestFinished(() => void joiner.close());
+  const { hostname, port } = new URL(`http://${httpAddress}`);
+  await once(joiner.listen(Number(port), hostname), 'listening');
+  await retry(async () => {
+    const body = JSON.stringify({ id: 'joiner', httpAddress });
+    expect((await send('node2', 'POST', '/join', body)).text).toContain('unknown origin');
+  });
+});
+
 it('refuses to repeat init on a lost disk, and rejoins from a snapshot under a new ID', async () => {
   const records = Array.from({ length: 300 }, (_, i) => [`key${i}`, `\u2028é${i}`] as const);
   for (const record of records) await retry(() => servers.write('node1', [record]));
