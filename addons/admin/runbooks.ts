@@ -12,6 +12,7 @@ export const RUNBOOKS = Object.freeze({
   corruptSnapshot: 'docs/operations/disaster-recovery.md#start-without-a-corrupt-snapshot',
   divergedLog: 'docs/operations/troubleshooting.md#a-server-has-diverged',
   divergedState: 'docs/operations/troubleshooting.md#servers-have-different-state',
+  fullDisk: 'docs/operations/troubleshooting.md#the-disk-is-full',
   lostDisk: 'docs/operations/disaster-recovery.md#a-disk-is-lost',
   newerRelease: 'docs/operations/upgrading.md#data-written-by-a-newer-release',
   onlyVoter: 'docs/operations/disaster-recovery.md#the-only-voter-is-corrupt',
