@@ -1,5 +1,6 @@
 import { bytesEqual, concatBytes } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { TimeSlicer } from '../../../internal/time/time-slicer.ts';
 import { asError, performStep } from '../../errors.ts';
 import type { SnapshotBuilder, VerificationLimits } from '../../ports/snapshot-builder.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
@@ -122,7 +123,7 @@ export class BuildVerifier {
   async #encode(): Promise<Uint8Array | null> {
     const { dependencies, clock, node, stopSignal } = this.#context;
     stopSignal.throwIfAborted();
-    const sink = new MemorySink(MAX_ENCODING_BYTES);
+    const sink = new MemorySink(MAX_ENCODING_BYTES, new TimeSlicer(clock).start());
     const startMs = clock.monotonicMs();
     try {
       await persistFSM(dependencies.fsm, sink, stopSignal);

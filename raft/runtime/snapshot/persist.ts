@@ -2,6 +2,7 @@ import { onAbort } from '../../../internal/abort.ts';
 import { forwardTo } from '../../../internal/forward-to.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { TimeSlices } from '../../../internal/time/time-slicer.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import { asError, throwIfError } from '../../errors.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
@@ -135,10 +136,15 @@ export class MemorySink implements SnapshotSink {
   readonly chunks: Uint8Array[] = [];
   sizeBytes = 0;
   readonly #maxBytes: number;
+  readonly #slices: TimeSlices;
 
-  /** @param maxBytes writes beyond this size reject */
-  constructor(maxBytes = Number.POSITIVE_INFINITY) {
+  /**
+   * @param maxBytes writes beyond this size reject
+   * @param slices makes writes yield to the event loop, as those to a file do
+   */
+  constructor(maxBytes = Number.POSITIVE_INFINITY, slices = new TimeSlices()) {
     this.#maxBytes = maxBytes;
+    this.#slices = slices;
   }
 
   get isFull(): boolean {
@@ -156,6 +162,7 @@ export class MemorySink implements SnapshotSink {
       throw new RaftError('ERR_SNAPSHOT_CANCELLED', 'the snapshot is too large to be verified');
     }
     this.accept(chunk, offset);
+    if (this.#slices.isDue) await this.#slices.next();
     return chunk.length;
   }
 

@@ -203,3 +203,19 @@ describe('verification', () => {
     expect(raft.status().snapshotWorkerFailure).toBeNull();
   });
 });
+
+it('lets timers run between the writes of a slow live encoding', async () => {
+  const { leader, live, snapshot } = await singleNode();
+  const events: string[] = [];
+  live.snapshot = () => ({
+    async persist(sink) {
+      leader.clock.setTimer(1, () => events.push('timer'));
+      await leader.clock.block(10);
+      await sink.write(utf8(JSON.stringify(live.applied)));
+      events.push('written');
+    },
+    release() {},
+  });
+  await snapshot();
+  expect(events).toEqual(['timer', 'written']);
+});
