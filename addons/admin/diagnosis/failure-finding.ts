@@ -72,6 +72,12 @@ export function knownFailureFinding({
   const advice: Advice[] = [
     `run ${cliInvocation('verify', directory)} on its machine, and follow its advice`,
   ];
+  if (failure.code === 'ERR_STARTUP') {
+    advice.push(
+      'if verify finds nothing and the log says "failed to restore snapshot", keep the other ' +
+        `servers running, and follow ${RUNBOOKS.unrestorableSnapshot}`,
+    );
+  }
   if (failure.code === 'ERR_STATE_CORRUPT') {
     advice.push(
       `if verify finds nothing, start ${name} with the database that belongs to this directory`,
