@@ -51,12 +51,7 @@ it('reads commands in which every key and value is stored as bytes', async () =>
   expect(Object.fromEntries(fsm.records())).toEqual({ é: 'ü', empty: '' });
 });
 
-it('explains that it cannot read JSON', async () => {
-  const reader = Readable.from([Buffer.from('{"type":"write","changes":[["é",""]]}\n')]);
-  await expect(new KeyValueFSM().restore(reader)).rejects.toThrow('JSON, not MessagePack');
-});
-
 it('rejects an unreadable backup before it is restored', async () => {
   const reader = Readable.from([Buffer.from('{}\n')]);
-  await expect(new KeyValueFSM().checkRestore(reader)).rejects.toThrow('JSON, not MessagePack');
+  await expect(new KeyValueFSM().checkRestore(reader)).rejects.toThrow('unknown command type');
 });

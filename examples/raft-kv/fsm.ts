@@ -69,19 +69,6 @@ export function* inChunks(records: Iterable<[string, string]>): Generator<Change
   if (chunk.length > 0) yield chunk;
 }
 
-function rejectJSON(data: Uint8Array): void {
-  if (data[0] !== '{'.charCodeAt(0)) return;
-  throw new Error('the data is JSON, not MessagePack: open it with the version that wrote it');
-}
-
-async function* checkFormat(reader: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let count = 0;
-  for await (const chunk of reader) {
-    if (count++ === 0) rejectJSON(chunk);
-    yield chunk;
-  }
-}
-
 /** Has no side effects, and returns only plain data, so it can run in any thread. */
 export class KeyValueFSM implements BatchingFSM {
   // Unlike an object, a Map has no special keys such as `__proto__`.
@@ -103,7 +90,6 @@ export class KeyValueFSM implements BatchingFSM {
   }
 
   apply(log: AppliedLog): void {
-    rejectJSON(log.data);
     this.#execute(unpack(log.data));
   }
 
@@ -136,7 +122,7 @@ export class KeyValueFSM implements BatchingFSM {
     const restored = new KeyValueFSM();
     let isComplete = false;
     const decoder = new UnpackrStream({ mapsAsObjects: true });
-    await pipeline(checkFormat(reader), decoder, async (commands: AsyncIterable<Command>) => {
+    await pipeline(reader, decoder, async (commands: AsyncIterable<Command>) => {
       for await (const command of commands) {
         restored.#execute(command);
         isComplete = command.type === 'leader';

@@ -245,8 +245,8 @@ describe('a write in progress', () => {
   });
 });
 
-it('refuses a store in an earlier format without changing it', async () => {
-  await changeRecords(path, ({ root }) => root.put(utf8('format'), utf8('quorate lmdb 2')));
+it('refuses a store in an unknown format without changing it', async () => {
+  await changeRecords(path, ({ root }) => root.put(utf8('format'), utf8('another format')));
   const before = await readFile(join(path, 'data.mdb'));
   await expect(newLMDBStore({ path })).rejects.toMatchObject({ code: 'ERR_STORE_FORMAT' });
   expect(before.equals(await readFile(join(path, 'data.mdb')))).toBe(true);

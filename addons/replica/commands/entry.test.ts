@@ -9,6 +9,11 @@ it.each([-1e300, Number.NaN])(
   },
 );
 
+it('rejects an entry of an unknown kind', () => {
+  const bytes = encodeEntry({ kind: 'opened' }).with(-1, 5);
+  expect(() => decodeEntry(bytes)).toThrow('malformed replica log entry');
+});
+
 const command: SessionCommand = {
   kind: 'command',
   server: 'a',

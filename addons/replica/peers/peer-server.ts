@@ -103,7 +103,7 @@ export class PeerServer {
     switch (kind) {
       case RequestKind.Propose: {
         const rejection = await duties.propose(parseEntries(items));
-        // Not `batchIndex`, which an older replica would take for a permanent rejection.
+        // Not `batchIndex`, which means a permanent rejection.
         if (rejection?.error === ErrEnqueueTimeout) return { busyIndex: rejection.batchIndex };
         return (
           rejection && {
