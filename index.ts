@@ -107,10 +107,10 @@ export type {
   SnapshotFuture,
 } from './raft/future.ts';
 export type {
-  AddVoterOptions,
   FilterFn,
   LeaderInfo,
   LogInput,
+  MembershipOptions,
   Observation,
   ObservationSink,
   RaftNode,

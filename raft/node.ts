@@ -37,7 +37,7 @@ export interface LogInput {
 }
 
 /** Options for `addVoter`, `addNonvoter`, `demoteVoter` and `removeServer`. */
-export interface AddVoterOptions extends TimeoutOptions {
+export interface MembershipOptions extends TimeoutOptions {
   /**
    * Skips the leader's safety checks and makes the change immediately, as Go does. Default: false.
    *
@@ -223,7 +223,7 @@ export interface RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex?: number,
-    timeout?: Timeout | AddVoterOptions,
+    timeout?: Timeout | MembershipOptions,
   ): IndexFuture<void>;
 
   /**
@@ -239,7 +239,7 @@ export interface RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex?: number,
-    timeout?: Timeout | AddVoterOptions,
+    timeout?: Timeout | MembershipOptions,
   ): IndexFuture<void>;
 
   /**
@@ -250,7 +250,7 @@ export interface RaftNode {
   demoteVoter(
     id: ServerID,
     prevIndex?: number,
-    timeout?: Timeout | AddVoterOptions,
+    timeout?: Timeout | MembershipOptions,
   ): IndexFuture<void>;
 
   /**
@@ -270,7 +270,7 @@ export interface RaftNode {
   removeServer(
     id: ServerID,
     prevIndex?: number,
-    timeout?: Timeout | AddVoterOptions,
+    timeout?: Timeout | MembershipOptions,
   ): IndexFuture<void>;
 
   /**

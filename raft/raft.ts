@@ -32,9 +32,9 @@ import {
   type SnapshotFuture,
 } from './future.ts';
 import type {
-  AddVoterOptions,
   LeaderInfo,
   LogInput,
+  MembershipOptions,
   ObservationSink,
   RaftNode,
   ShutdownOptions,
@@ -150,7 +150,7 @@ export class Raft implements RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex = 0,
-    timeout: Timeout | AddVoterOptions = 0,
+    timeout: Timeout | MembershipOptions = 0,
   ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.AddVoter;
     const change = { command, serverID: id, serverAddress: address, prevIndex };
@@ -161,7 +161,7 @@ export class Raft implements RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex = 0,
-    timeout: Timeout | AddVoterOptions = 0,
+    timeout: Timeout | MembershipOptions = 0,
   ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.AddNonvoter;
     const change = { command, serverID: id, serverAddress: address, prevIndex };
@@ -171,7 +171,7 @@ export class Raft implements RaftNode {
   demoteVoter(
     id: ServerID,
     prevIndex = 0,
-    timeout: Timeout | AddVoterOptions = 0,
+    timeout: Timeout | MembershipOptions = 0,
   ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.DemoteVoter;
     const change = { command, serverID: id, serverAddress: '', prevIndex };
@@ -181,7 +181,7 @@ export class Raft implements RaftNode {
   removeServer(
     id: ServerID,
     prevIndex = 0,
-    timeout: Timeout | AddVoterOptions = 0,
+    timeout: Timeout | MembershipOptions = 0,
   ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.RemoveServer;
     const change = { command, serverID: id, serverAddress: '', prevIndex };

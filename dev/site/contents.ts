@@ -24,7 +24,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     'Reads and writes': `Future ApplyFuture IndexFuture ApplyOutcome Log LogInput LogType
       AppliedLog newLog logTypeToString Timeout TimeoutOptions SuggestedMaxDataSize`,
     Membership: `Configuration Server ServerID ServerAddress ServerSuffrage serverSuffrageToString
-      AddVoterOptions ConfigurationFuture LeadershipTransferFuture getConfiguration recoverCluster
+      MembershipOptions ConfigurationFuture LeadershipTransferFuture getConfiguration recoverCluster
       RecoverClusterOptions
       *ConfigurationChangeCommand configurationChangeCommandToString ConfigurationInput
       ServerInput read*JSON`,

@@ -65,9 +65,9 @@ import {
   type SnapshotFuture,
 } from '../../raft/future.ts';
 import type {
-  AddVoterOptions,
   LeaderInfo,
   LogInput,
+  MembershipOptions,
   ObservationSink,
   RaftNode,
   ShutdownOptions,
@@ -297,7 +297,7 @@ export class FakeRaft implements RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex = 0,
-    timeout: Timeout | AddVoterOptions = 0,
+    timeout: Timeout | MembershipOptions = 0,
   ): IndexFuture<void> {
     return this.#changeConfiguration(
       ConfigurationChangeCommand.AddVoter,
@@ -312,7 +312,7 @@ export class FakeRaft implements RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex = 0,
-    timeout: Timeout | AddVoterOptions = 0,
+    timeout: Timeout | MembershipOptions = 0,
   ): IndexFuture<void> {
     return this.#changeConfiguration(
       ConfigurationChangeCommand.AddNonvoter,
@@ -326,7 +326,7 @@ export class FakeRaft implements RaftNode {
   demoteVoter(
     id: ServerID,
     prevIndex = 0,
-    timeout: Timeout | AddVoterOptions = 0,
+    timeout: Timeout | MembershipOptions = 0,
   ): IndexFuture<void> {
     return this.#changeConfiguration(
       ConfigurationChangeCommand.DemoteVoter,
@@ -340,7 +340,7 @@ export class FakeRaft implements RaftNode {
   removeServer(
     id: ServerID,
     prevIndex = 0,
-    timeout: Timeout | AddVoterOptions = 0,
+    timeout: Timeout | MembershipOptions = 0,
   ): IndexFuture<void> {
     return this.#changeConfiguration(
       ConfigurationChangeCommand.RemoveServer,

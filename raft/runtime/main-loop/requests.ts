@@ -28,7 +28,7 @@ import {
   rejectedFuture,
   SettableFuture,
 } from '../../future.ts';
-import type { AddVoterOptions } from '../../node.ts';
+import type { MembershipOptions } from '../../node.ts';
 import { LogType } from '../../ports/log.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
@@ -98,7 +98,7 @@ export class Requests {
    */
   change(
     requested: ConfigurationChange,
-    timeout: Timeout | AddVoterOptions,
+    timeout: Timeout | MembershipOptions,
     { minProtocolVersion }: { readonly minProtocolVersion: number },
   ): IndexFuture<void> {
     const change = { ...requested, unchecked: isUnchecked(timeout) };

@@ -4,7 +4,7 @@ import { Gate } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { hasVote } from '../../configuration.ts';
 import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
-import type { AddVoterOptions } from '../../node.ts';
+import type { MembershipOptions } from '../../node.ts';
 
 /** Starts a cluster, and a new server that cannot restore its snapshot until `gate` opens. */
 async function startSlowJoiner() {
@@ -26,7 +26,7 @@ async function startSlowJoiner() {
     raft,
     gate,
     joiner,
-    join: (prevIndex = 0, options: AddVoterOptions = {}) =>
+    join: (prevIndex = 0, options: MembershipOptions = {}) =>
       raft.addVoter(joiner.id, joiner.address, prevIndex, options),
     untilRestoring: () => time.until(() => gate.waiting > 0),
     isVoter: () => hasVote(raft.getConfiguration().configuration(), joiner.id),
