@@ -104,9 +104,9 @@ export interface NodeStatus {
   /**
    * A store operation that has been waiting for the disk or the Node.js thread pool; `null` if there
    * is none. It appears after half of the wait that makes a leader step down, so after 5 seconds by
-   * default. Every node sets this field; it is optional for hand-written statuses.
+   * default.
    */
-  readonly diskStall?: {
+  readonly diskStall: {
     /** The name of the operation, such as "append". */
     readonly operation: string;
     /** How long the operation has waited, in milliseconds. */
@@ -121,10 +121,9 @@ export interface NodeStatus {
    * When the server starts to warn that its certificate, its CA or a CRL is about to expire, in
    * milliseconds since the Unix epoch. The warning time of each is 14 days or a tenth of its
    * lifetime before it expires, whichever is less, and this is the earliest. `null` without TLS, or
-   * if the transport does not report it. Every node sets this field; it is optional for hand-written
-   * statuses.
+   * if the transport does not report it.
    */
-  readonly certificateWarningMs?: number | null;
+  readonly certificateWarningMs: number | null;
   /** Why the latest snapshot attempt failed; `null` if it did not. */
   readonly snapshotFailure: SnapshotFailure | null;
   /**
@@ -135,9 +134,8 @@ export interface NodeStatus {
    * The code is `ERR_FSM_RESTORE` if the FSM could not restore the previous snapshot. **Keep such a
    * node running and save its state**, because startup calls the same `restore` method. Otherwise,
    * the code is `ERR_SNAPSHOT_WORKER`.
-   * Every node sets this field; it is optional for hand-written statuses.
    */
-  readonly snapshotWorkerFailure?: Omit<NodeFailure, 'timeMs'> | null;
+  readonly snapshotWorkerFailure: Omit<NodeFailure, 'timeMs'> | null;
   /** The fatal error that stopped the current or previous run; `null` if there was none. */
   readonly failure: NodeFailure | null;
   /**

@@ -53,7 +53,7 @@ export const GAUGES: Readonly<Record<string, Gauge>> = {
   'raft.snapshot_worker_failed': ({ status }) => (status.snapshotWorkerFailure ? 1 : 0),
   'raft.certificate_expiry_seconds': ({ status: { certificateExpiryMs: expiryMs } }) =>
     expiryMs === null ? null : expiryMs / 1000,
-  'raft.certificate_warning_seconds': ({ status: { certificateWarningMs: warningMs = null } }) =>
+  'raft.certificate_warning_seconds': ({ status: { certificateWarningMs: warningMs } }) =>
     warningMs === null ? null : warningMs / 1000,
   'raft.voters': ({ status }) => votersOf(status).length,
   'raft.failure_tolerance': failureTolerance,
