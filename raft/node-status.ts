@@ -92,7 +92,10 @@ export interface NodeStatus {
    * and waited longer, it is that entry's wait instead.
    */
   readonly applyLagMs: number;
-  /** Recent append-to-commit latency in milliseconds; `null` on a follower or an idle leader. */
+  /**
+   * Recent append-to-commit latency in milliseconds. An idle leader keeps its last value. `null` on
+   * a follower, and before the first commit.
+   */
   readonly commitLatencyMs: number | null;
   /**
    * The longest timer delay in the last 5 to 10 seconds, in milliseconds. A follower has few

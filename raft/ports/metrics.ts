@@ -160,9 +160,9 @@ const specs = {
   'raft.thread.fsm.saturation': sample('1', 'fraction of time the FSM was busy'),
   'raft.boltdb.getLog': timer('time to read one entry from disk'),
   'raft.boltdb.storeLogs': timer('time to write a batch of entries to disk'),
-  'raft.boltdb.logSize': sample('{byte}', 'size of one entry on disk'),
+  'raft.boltdb.logSize': sample('{byte}', "size of an entry's data and extensions"),
   'raft.boltdb.logsPerBatch': sample('{entry}', 'entries per log write'),
-  'raft.boltdb.logBatchSize': sample('{byte}', 'size of a batch on disk'),
+  'raft.boltdb.logBatchSize': sample('{byte}', "size of a batch's data and extensions"),
   'raft.boltdb.writeCapacity': sample('{entry}', 'entries per second that the disk could store'),
 } as const satisfies Readonly<Record<string, MetricSpec>>;
 
