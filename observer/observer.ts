@@ -14,6 +14,20 @@ type AnyFilter = { filter(observation: Observation<unknown>): boolean }['filter'
 /**
  * Delivers a node's events to a channel. Register it with `raft.registerObserver`, then read from
  * the channel. Go: `Observer`.
+ *
+ * The `data` of each observation is one of these {@link quorate!ObservationData | events}:
+ *
+ * | `data.kind` | Event |
+ * | --- | --- |
+ * | `RaftState` | The node's state changed, for example to leader. |
+ * | `LeaderObservation` | The known leader changed. |
+ * | `PeerObservation` | This leader started or stopped replicating to a server. |
+ * | `FailedHeartbeatObservation` | This leader's heartbeat to a server failed. |
+ * | `ResumedHeartbeatObservation` | Heartbeats to that server are succeeding again. |
+ * | `HeartbeatTimeoutObservation` | The node heard no leader within its heartbeat timeout. |
+ * | `ElectionObservation` | The node incremented its term and started an election. |
+ * | `RequestVoteRequest` | The node received a vote request. |
+ * | `RequestPreVoteRequest` | The node received a pre-vote request. |
  */
 export class Observer implements ObservationSink {
   readonly #channel: AnyChannel | null;

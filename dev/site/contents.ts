@@ -30,8 +30,8 @@ export const TASKS: Readonly<Record<string, Groups>> = {
       ServerInput read*JSON`,
     Snapshots: `SnapshotFuture SnapshotMeta OpenSnapshot SnapshotIdentity SnapshotVersion*
       RestoreReader ClosableReader CountingReader ReadCloserWrapper`,
-    Observability: `Observation* FilterFn *Observation RaftState raftStateToString LeaderInfo Channel
-      Logger LogLevel LogFields LineOutput silentLogger newObserver Observer`,
+    Observability: `Observer newObserver Observation* FilterFn *Observation RaftState
+      raftStateToString LeaderInfo Channel Logger LogLevel LogFields LineOutput silentLogger`,
     Errors: 'RaftError RaftErrorCode Err* *Error',
     'Interfaces to implement': `FSM FSMSnapshot *FSM LogStore StableStore SnapshotStore Transport *Store
       *Sink StableWrite *Transport WithClose WithDisconnectHandler WithPeers WithPreVote

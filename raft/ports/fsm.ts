@@ -15,6 +15,11 @@ import type { RestoreReader, SnapshotSink } from './snapshot.ts';
  * can be compacted. `restore` loads a snapshot at startup, or when a follower has fallen too far
  * behind. These methods may be async; the node calls them one at a time, in log order.
  *
+ * **These methods share a thread with heartbeats**, so one that blocks the event loop can cause an
+ * election. Encode a large state in another thread with
+ * {@link "quorate/worker"!withSnapshotWorker | withSnapshotWorker}, or run the whole FSM there with
+ * {@link "quorate/worker"!newWorkerFSM | newWorkerFSM}.
+ *
  * To reject a command, return an error from `apply`, as in Go. Throwing stops this node, and every
  * other node that applies the entry. To work with values instead of bytes, see `typedFSM` in
  * `quorate/typed`. Go: `FSM`.
@@ -104,10 +109,17 @@ export interface CheckingFSM extends FSM {
   checkCommand(data: Uint8Array | null): void;
 }
 
-/** A point-in-time view of an FSM's state, persisted at most once. Go: `FSMSnapshot`. */
+/**
+ * A point-in-time view of an FSM's state, persisted at most once. Go: `FSMSnapshot`.
+ *
+ * **These methods share a thread with `apply` and heartbeats**, so a `persist` that blocks the event
+ * loop can cause an election. Encode a large state in another thread with
+ * {@link "quorate/worker"!withSnapshotWorker | withSnapshotWorker}, or run the whole FSM there with
+ * {@link "quorate/worker"!newWorkerFSM | newWorkerFSM}.
+ */
 export interface FSMSnapshot {
   /**
-   * Writes the state to the sink, concurrently with `apply`. Closing the sink is optional. The
+   * Writes the state to the sink. `apply` can run at each `await`. Closing the sink is optional. The
    * snapshot fails if a write fails, or if this method throws, rejects, returns an error, or
    * cancels the open sink. `sink` is a proxy for the store's sink; after `shutdown()`, its writes
    * reject with `ErrRaftShutdown`.
