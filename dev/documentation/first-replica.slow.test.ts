@@ -29,37 +29,28 @@ async function replayConsole(service: ProcessCluster, console: string): Promise<
   }
 }
 
-it('issues sequential invoices in the README example, and does not start over on a wrong path', async () => {
-  const [program = ''] = readCodeBlocks('README.md', 'js').filter((text) =>
-    text.includes('startReplica'),
-  );
-  await using service = await startService(documentedProgram(program, onFreePorts));
-  await waitFor('four lines', async () => printedLines(service).length >= 4);
-  expect(await stopAll(service)).toEqual([0, 0, 0]);
-  expect(printedLines(service).sort()).toEqual(['invoice 1', 'invoice 2', 'invoice 3', 'welcome']);
-
-  // The replicas find no data, as if they had been started from another directory.
-  const [data, original] = [join(service.directory, 'shop'), join(service.directory, 'original')];
-  await rename(data, original);
-  for (const name of NAMES) await service.start(name);
-  for (const name of NAMES) await service.peer(name).waitForOutput('found no cluster');
-  expect(service.peer('c').log).toContain(`quorate init ${service.node('a').address}`);
-  expect(await stopAll(service)).toEqual([0, 0, 0]);
-  expect(printedLines(service).slice(4)).toEqual([]);
-
-  await rename(data, `${data}-wrong`);
-  await rename(original, data);
-  for (const name of NAMES) await service.start(name);
-  const invoices = () =>
-    printedLines(service)
-      .slice(4)
-      .filter((line) => line.startsWith('invoice'));
-  await waitFor('three more invoices', async () => invoices().length >= 3);
-  expect(invoices().sort()).toEqual(['invoice 4', 'invoice 5', 'invoice 6']);
-});
-
 describe('docs/getting-started/quickstart.md', () => {
   const [program = ''] = readCodeBlocks('docs/getting-started/quickstart.md', 'js');
+
+  it('does not start over on a wrong path', async () => {
+    await using service = await startService(documentedProgram(program, onFreePorts));
+    const increment = (name: string) => requestHTTP(service, name, '/visits', { method: 'POST' });
+    expect((await Promise.all(NAMES.map(increment))).sort()).toEqual(['1\n', '2\n', '3\n']);
+    expect(await stopAll(service)).toEqual([0, 0, 0]);
+
+    // The replicas find no data, as if they had been started from another directory.
+    const [data, original] = [join(service.directory, 'data'), join(service.directory, 'original')];
+    await rename(data, original);
+    for (const name of NAMES) await service.start(name);
+    for (const name of NAMES) await service.peer(name).waitForOutput('found no cluster');
+    expect(service.peer('c').log).toContain(`quorate init ${service.node('a').address}`);
+    expect(await stopAll(service)).toEqual([0, 0, 0]);
+
+    await rename(data, `${data}-wrong`);
+    await rename(original, data);
+    for (const name of NAMES) await service.start(name);
+    expect(await increment('a')).toBe('4\n');
+  });
 
   it('keeps serving writes while each process is killed in turn', async () => {
     await using service = await startService(documentedProgram(program, onFreePorts));

@@ -26,10 +26,10 @@ it("builds a snapshot of the README's counter in a worker thread", async () => {
     ${COUNTER_CLASS.exec(program)?.[0]}
     ${/export default .*/.exec(snippet)?.[0]}
   `.replace('const state =', "if (!isMainThread) writeFileSync('built', String(this.total)); $&");
-  const main = `${snippet}\n${program}`
-    .replace(COUNTER_CLASS, '')
-    .replace('counter = new Counter()', 'counter = await newCounter()')
-    .replace('console.log(', 'await a.raft.snapshot(); $&');
+  const main = program
+    .replace(/^import { text }.*$/m, '')
+    .replace(COUNTER_CLASS, snippet)
+    .replace('counter = new Counter()', 'counter = await newCounter()');
   expect(typeErrors(ROOT, [exampleOf(main)])).toEqual([]);
 
   const cwd = userDirectory();

@@ -75,7 +75,6 @@ const deployed: Service = async (port, directory) => {
 };
 
 const SERVICES: Record<string, Service> = {
-  'README.md': page('README.md'),
   'docs/getting-started/quickstart.md': page('docs/getting-started/quickstart.md'),
   'examples/kubernetes': deployed,
   'docs/guides/discovery.md': page('docs/guides/discovery.md'),
