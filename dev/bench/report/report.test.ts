@@ -53,12 +53,14 @@ describe('a published run', () => {
     for (const text of [formatSummary(rows), renderChart(resultsOf(rows))]) {
       expect(verdict.exec(text)?.[0] ?? null).toBe(expected);
     }
-    expect(formatReadmeSummary(rows).includes('×')).toBe(expected === 'Go by 2');
+    const [wins, losses] = unwrap(formatReadmeSummary(rows)).split('Go is faster');
+    expect(wins?.includes('×')).toBe(expected === 'quorate by 2');
+    expect(losses?.includes('×')).toBe(expected === 'Go by 2');
   });
 
   it('says where Go is faster with raft-wal', () => {
     expect(unwrap(formatReadmeSummary(runWith('read/1', [40, 50, 60])))).toMatch(
-      /BoltDB, Go is not clearly faster.* raft-wal, it is faster .* a single reader .*\(2×\)\.$/,
+      /BoltDB.* no measured workload.* raft-wal.* a single reader .*\(2×\)\.$/,
     );
   });
 

@@ -25,6 +25,9 @@ import {
 const { lmdb, node, bolt, go } = contenders;
 /** Plain names for the README, by row ID. Any other row appears under its own name. */
 const PLAIN_NAMES = new Map([
+  ['delay/lan-1', 'write latency over a network'],
+  ['snapshot/degraded', 'p99 latency during a snapshot'],
+  ['recovery/kill', 'failover after a process crash'],
   ['write/1', 'a single writer on loopback'],
   ['write/64', '64 writers'],
   ['write/1024', '1,024 writers'],
@@ -34,8 +37,10 @@ const PLAIN_NAMES = new Map([
   ['slow/command', 'slow commands on the main thread'],
   ['service/lmdb', 'p99 latency with a large heap'],
   ['heap/4k', 'a large heap'],
-  ['heap/install', 'snapshot transfers'],
+  ['heap/install', 'snapshot transfers with a large heap'],
 ]);
+/** The README names only these of quorate's wins, but all of Go's. */
+const HEADLINE_ROWS = /^(delay\/lan-1|snapshot\/degraded|write\/1024|recovery\/kill)$/;
 
 /** One of our contenders and the Go configuration that it is compared with. */
 export interface Comparison {
@@ -106,6 +111,10 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
   return `The service's peak memory usage is ${own} (Go: ${faster}${other}).`;
 }
 
+function formatWorkload({ row, ratio }: Comparison): string {
+  return `${PLAIN_NAMES.get(row.id) ?? row.name} (${formatFactor(ratio)})`;
+}
+
 /** Names the workloads in which Go wins with the given store, each with its largest factor. */
 function formatLosses(
   rows: readonly RowResult[],
@@ -116,21 +125,25 @@ function formatLosses(
     const [worst] = compare([row], /^(?!more\/)/, store, other)
       .filter(({ ratio }) => winnerOf(ratio) === 'Go')
       .sort((a, b) => a.ratio.middle - b.ratio.middle);
-    return worst ? [`${PLAIN_NAMES.get(row.id) ?? row.name} (${formatFactor(worst.ratio)})`] : [];
+    return worst ? [formatWorkload(worst)] : [];
   });
   return formatList(names);
 }
 
-/** The sentence under the README's chart, which says where Go is faster. */
+/** The text under the README's chart, which says where quorate is faster, and then where Go is. */
 export function formatReadmeSummary(rows: readonly RowResult[]): string {
-  const withBolt = formatLosses(rows, lmdb.store, bolt.name);
-  const withWAL = formatLosses(rows, undefined, go.name);
-  const none = 'is not clearly faster in any measured workload';
-  const first = withBolt === '' ? none : `is faster than quorate with LMDB for ${withBolt}`;
-  const second =
-    withWAL === '' ? none : `is faster than at least one of quorate's two stores for ${withWAL}`;
-  const caveat = rows.every(isComparable) ? '' : ' The service results were not comparable.';
-  return wrap(`With BoltDB, Go ${first}; with raft-wal, it ${second}.${caveat}`);
+  const none = 'no measured workload';
+  const wins = compare(rows, HEADLINE_ROWS, lmdb.store, bolt.name)
+    .filter(({ ratio }) => winnerOf(ratio) === 'quorate')
+    .map(formatWorkload);
+  const lines = [
+    `With LMDB, quorate beats Go with BoltDB on ${formatList(wins) || none}. Go is faster in these workloads:`,
+    '',
+    `- **With BoltDB, against LMDB:** ${formatLosses(rows, lmdb.store, bolt.name) || none}.`,
+    `- **With raft-wal, against LMDB or quorate's WAL:** ${formatLosses(rows, undefined, go.name) || none}.`,
+  ];
+  if (!rows.every(isComparable)) lines.push('', 'The service results were not comparable.');
+  return lines.map((line) => wrap(line)).join('\n');
 }
 
 const VERDICTS_CAPTION =
