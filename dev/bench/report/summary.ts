@@ -25,12 +25,12 @@ import {
 const { lmdb, node, bolt, go } = contenders;
 /** Plain names for the README, by row ID. Any other row appears under its own name. */
 const PLAIN_NAMES = new Map([
-  ['delay/lan-1', 'write latency over a network'],
+  ['delay/lan-1', 'write latency with a 2 ms round trip'],
   ['snapshot/degraded', 'p99 latency during a snapshot'],
   ['recovery/kill', 'failover after a process crash'],
   ['write/1', 'a single writer on loopback'],
   ['write/64', '64 writers'],
-  ['write/1024', '1,024 writers'],
+  ['write/1024', 'throughput with 1,024 writers'],
   ['write/4k', '4 KiB commands'],
   ['write/64k', '64 KiB commands'],
   ['read/1', 'a single reader with a weaker guarantee'],
@@ -137,10 +137,10 @@ export function formatReadmeSummary(rows: readonly RowResult[]): string {
     .filter(({ ratio }) => winnerOf(ratio) === 'quorate')
     .map(formatWorkload);
   const lines = [
-    `With LMDB, quorate beats Go with BoltDB on ${formatList(wins) || none}. Go is faster in these workloads:`,
+    `With LMDB, quorate beats Go with BoltDB on ${formatList(wins) || 'no headline workload'}. Go is faster in these workloads:`,
     '',
     `- **With BoltDB, against LMDB:** ${formatLosses(rows, lmdb.store, bolt.name) || none}.`,
-    `- **With raft-wal, against LMDB or quorate's WAL:** ${formatLosses(rows, undefined, go.name) || none}.`,
+    `- **With raft-wal, against the slower measured quorate store:** ${formatLosses(rows, undefined, go.name) || none}.`,
   ];
   if (!rows.every(isComparable)) lines.push('', 'The service results were not comparable.');
   return lines.map((line) => wrap(line)).join('\n');
