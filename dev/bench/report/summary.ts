@@ -39,8 +39,8 @@ const PLAIN_NAMES = new Map([
   ['heap/4k', 'a large heap'],
   ['heap/install', 'snapshot transfers with a large heap'],
 ]);
-/** The README names only these of quorate's wins, but all of Go's. */
-const HEADLINE_ROWS = /^(delay\/lan-1|snapshot\/degraded|write\/1024|recovery\/kill)$/;
+/** The README names quorate's wins only in the chart's rows, but all of Go's. */
+const HEADLINE_ROWS = /^(delay\/lan-1|snapshot\/degraded|write\/(1|1024)|recovery\/kill)$/;
 
 /** One of our contenders and the Go configuration that it is compared with. */
 export interface Comparison {
