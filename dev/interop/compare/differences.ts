@@ -158,6 +158,27 @@ export const DIFFERENCE_SCRIPTS = {
     },
   },
 
+  'fails a restore on a follower': {
+    async run(s) {
+      await s.cluster(['a']);
+      await s.must('a', 'apply', { data: 'x' });
+      await s.must('a', 'snapshot');
+      await s.must('a', 'restore');
+      await s.call('b', 'start');
+      await s.call('b', 'failOnce', { name: 'restore' });
+      await s.must('a', 'addNonvoter', { server: 'b', unchecked: true });
+      const b = await s.view('b', (view) => view.commands === 1 || view.state === 'Shutdown');
+      return { follower: [b.state, b.commands] };
+    },
+    differences: {
+      follower: {
+        documented: 'The FSM fails to restore a snapshot from the leader',
+        go: ['Follower', 1],
+        quorate: ['Shutdown', 0],
+      },
+    },
+  },
+
   'removes a voter that the quorum needs': loseQuorum('removeServer', '[{Voter a a} {Voter c c}]'),
 
   'demotes a voter that the quorum needs': loseQuorum(

@@ -66,7 +66,9 @@ func (j *journal) Snapshot() (raft.FSMSnapshot, error) {
 
 func (j *journal) Restore(reader io.ReadCloser) error {
 	j.record("restore")
-	check(j.faults.pass("restore"))
+	if err := j.faults.pass("restore"); err != nil {
+		return err
+	}
 	j.lock.Lock()
 	defer j.lock.Unlock()
 	return json.NewDecoder(reader).Decode(&j.commands)
