@@ -14,6 +14,8 @@ interface LeaderContact {
 
 /** How long a leader that refuses connections must be silent to be presumed dead. */
 const SILENCE_MS = 30;
+/** A node's clock has an offset from virtual time, so the same interval can round differently. */
+const ROUNDING_MS = 1e-6;
 
 /**
  * Within the heartbeat timeout of hearing from its leader, a server grants no vote or pre-vote to
@@ -72,7 +74,7 @@ export const leaderStickiness: Invariant = {
         }
         if (last.refusedMs >= 0 && facts.nowMs - last.sentMs >= SILENCE_MS) return;
         const agoMs = facts.nowMs - last.sentMs;
-        if (agoMs >= profile.heartbeatTimeoutMs) return;
+        if (agoMs >= profile.heartbeatTimeoutMs - ROUNDING_MS) return;
         const what = isVote ? 'vote' : 'pre-vote';
         violated(
           `${id} granted a ${what} only ${agoMs.toFixed()} ms after hearing from its leader`,
