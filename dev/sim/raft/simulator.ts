@@ -60,6 +60,8 @@ const PROGRESS_ELECTION_TIMEOUTS = 20;
 const BLOCKS_PER_RESTORE = 4;
 /** A leader's longest wait before it retries a diverged server, which rejects all its entries. */
 const MAX_BACKOFF_MS = 10_240;
+/** How long a server waits for snapshot data, with an election timeout of up to one second. */
+const INSTALL_STALL_MS = 10_000;
 /** How long idle servers are observed. */
 const IDLE_MS = 1_500;
 /** Maximum duration of a write that does not hang. */
@@ -314,11 +316,11 @@ class Simulation {
         'liveness',
         `members did not converge in ${limitMs} ms without faults`,
       );
-    } else if (!(await this.#waitWithProgress(() => this.#workload.isSettled, limitMs))) {
+    } else if (!(await this.#waitForMainLoops(() => this.#workload.isSettled, limitMs))) {
       this.#checker.ended();
     } else if (!(await this.#waitWithProgress(() => this.#allAreUp(), limitMs))) {
       this.#checker.violated('liveness', `a node did not start in ${limitMs} ms`);
-    } else if (!(await this.#waitWithProgress(() => this.#snapshotsAreReleased(), limitMs))) {
+    } else if (!(await this.#waitForMainLoops(() => this.#snapshotsAreReleased(), limitMs))) {
       this.#checker.violated('snapshots-are-released', `a snapshot stayed open for ${limitMs} ms`);
     }
     this.#checkClusterID();
@@ -351,6 +353,20 @@ class Simulation {
       if (isDone() || this.#checker.violation !== null) return true;
       if (!hasMoved || this.#scheduler.nowMs >= endMs) return false;
     }
+  }
+
+  /**
+   * Like `#waitWithProgress`, for work that needs the main loop of any server. A non-member receives
+   * no RPCs, so if its snapshot sender is gone, it stays blocked until the transfer times out.
+   */
+  async #waitForMainLoops(isDone: () => boolean, limitMs: number): Promise<boolean> {
+    if (await this.#waitWithProgress(isDone, limitMs)) return true;
+    const { facts } = this.#checker;
+    const members = this.#members();
+    const nonMembers = this.#cluster.nodes.filter(({ id }) => !members.has(id));
+    if (!nonMembers.some((node) => facts.isInstalling(node))) return false;
+    facts.exemptions.add('stalled-install');
+    return this.#until(isDone, INSTALL_STALL_MS);
   }
 
   /** True if all members have applied the same index, covering every acknowledged write. */

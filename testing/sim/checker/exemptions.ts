@@ -9,6 +9,7 @@ export type Exemption =
   | 'quorum-lost'
   | 'restore-too-early'
   | 'silent-after-last-byte'
+  | 'stalled-install'
   | 'target-lost'
   | 'target-not-voter'
   | 'unreadable-sink';

@@ -1,6 +1,7 @@
 import type { Configuration, ServerID } from '../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
+import type { RPCRequest } from '../../../raft/ports/messages.ts';
 import { ExemptionCounts } from './exemptions.ts';
 import { type ConfigurationFact, type EntryFact, hashOfLog, IN_SNAPSHOT } from './log-facts.ts';
 import type { NodeView } from './node-view.ts';
@@ -47,6 +48,8 @@ export class Facts {
   /** The configuration that the latest recovery forced, and the last index of the old cluster. */
   #recovery: ConfigurationFact | null = null;
   readonly #historyEnds = new Map<NodeView, number>();
+  /** The InstallSnapshot requests that each node has not responded to. */
+  readonly #installs = new Map<NodeView, Set<RPCRequest>>();
   #newestTermLed = 0;
   #acknowledgedUpTo = 0;
 
@@ -82,6 +85,22 @@ export class Facts {
     if (this.hasUserRestores && (raft?.commitIndex() ?? 0) - stateIndex > MAX_UNSEEN) return true;
     const isPersisted = stateIndex <= Math.max(lastIndex, snapshotIndex);
     return isRestoring || !isPersisted || (lastIndex > 0 && lastIndex < snapshotIndex);
+  }
+
+  /** Returns whether a node has a pending InstallSnapshot request, which blocks its main loop. */
+  isInstalling(node: NodeView): boolean {
+    return node.raft !== null && (this.#installs.get(node)?.size ?? 0) > 0;
+  }
+
+  /** Records that a request has arrived at a node. */
+  requestArrived(node: NodeView, request: RPCRequest): void {
+    if (request.kind !== 'InstallSnapshotRequest') return;
+    this.#installs.set(node, new Set(this.#installs.get(node)).add(request));
+  }
+
+  /** Records that a node has responded to a request, with a reply or an error. */
+  responded(node: NodeView, request: RPCRequest): void {
+    this.#installs.get(node)?.delete(request);
   }
 
   /** The virtual time, in milliseconds. */
@@ -184,6 +203,7 @@ export class Facts {
   started(node: NodeView): void {
     this.stateIndexes.delete(node.id);
     this.restoreAnnouncedMs.delete(node.id);
+    this.#installs.delete(node);
     this.#checks.forget(node);
     if (node.disk.wasRolledBack && endOf(node.disk.durable).index === 0) this.#startedEmpty(node);
   }

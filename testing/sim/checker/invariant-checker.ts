@@ -216,6 +216,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   requestArrived(to: ServerAddress, request: RPCRequest): void {
     this.facts.replies.requestArrived(request, this.facts.nowMs);
     const node = this.#node(to);
+    this.facts.requestArrived(node, request);
     for (const handler of this.#handlersFor('requestArrived')) handler(node, request);
   }
 
@@ -223,6 +224,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   replySent(from: ServerAddress, to: ServerAddress, request: RPCRequest, reply: RPCReply): void {
     const node = this.#node(from);
     this.facts.replies.replySent(node.id, request, reply, this.facts.nowMs);
+    this.facts.responded(node, request);
     const receiver = this.#byName.get(to);
     for (const handler of this.#handlersFor('replySent')) handler(node, request, reply, receiver);
   }
@@ -230,6 +232,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   /** A node responded with an error. */
   errorSent(from: ServerAddress, request: RPCRequest): void {
     const node = this.#node(from);
+    this.facts.responded(node, request);
     for (const handler of this.#handlersFor('errorSent')) handler(node, request);
   }
 

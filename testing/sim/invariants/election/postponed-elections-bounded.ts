@@ -24,23 +24,16 @@ export const postponedElectionsBounded: Invariant = {
   source: 'docs/reference/configuration.md (restoreGracePeriod)',
   watch(facts, violated) {
     const waiting = new Map<string, Waiting>();
-    /** Each node's pending InstallSnapshot requests, which suspend its heartbeat timer. */
-    const installing = new Map<string, Set<RPCRequest>>();
     const markBusy = ({ id }: NodeView): void => {
       const follower = waiting.get(id);
       if (follower !== undefined) follower.busyMs = facts.nowMs;
     };
     const endInstallation = (node: NodeView, request: RPCRequest): void => {
-      if (installing.get(node.id)?.delete(request)) markBusy(node);
+      if (request.kind === 'InstallSnapshotRequest') markBusy(node);
     };
     return {
       started({ id }) {
         waiting.delete(id);
-        installing.delete(id);
-      },
-      requestArrived({ id }, request) {
-        if (request.kind !== 'InstallSnapshotRequest') return;
-        installing.set(id, new Set(installing.get(id)).add(request));
       },
       errorSent: endInstallation,
       replySent(node, request, reply) {
@@ -67,7 +60,7 @@ export const postponedElectionsBounded: Invariant = {
         const sinceMs = Math.max(node.lastContactMs ?? 0, node.resumedMs, follower.busyMs);
         const silentMs = facts.nowMs - sinceMs;
         if (silentMs <= follower.graceMs + 2 * profile.heartbeatTimeoutMs + SLACK_MS) return;
-        if (installing.get(id)?.size) {
+        if (facts.isInstalling(node)) {
           facts.exemptions.add('installing-snapshot');
           markBusy(node);
           return;
