@@ -311,6 +311,13 @@ const scenarios: Scenarios = {
       fixture.vote('b', 2, 'c');
     }),
 
+  'accepts a vote after one heartbeat timeout, despite rounding': passes((fixture) => {
+    fixture.elect(0);
+    fixture.acknowledge('b', 1);
+    fixture.nowMs = 99.999_999_999_95;
+    fixture.vote('b', 2, 'c');
+  }),
+
   'accepts an early vote if the leader is silent and refuses connections': passes((fixture) => {
     fixture.elect(0);
     fixture.acknowledge('b', 1);
