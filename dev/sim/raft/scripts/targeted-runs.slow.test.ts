@@ -24,6 +24,10 @@ it.each([
   ['stays safe while a sole voter adds voters unchecked', uncheckedJoins],
   ['completes a blocking restore without an election', blockingRestore],
   ['completes a blocking restore of durable FSMs', { ...blockingRestore, durableShare: 1 }],
+  [
+    'completes a blocking restore that takes most of the grace period',
+    { ...varied(blockingRestore, { restoreMs: 500 }), durableShare: 1 },
+  ],
   ['completes a blocking restore that one follower does not know about', unannouncedRestore],
   ['agrees on the outcome of a restore whose leader fails', interruptedRestore],
   ['recovers when interrupted restores are retried', retriedRestores],

@@ -233,7 +233,9 @@ export const interruptedBuilds: TargetedRun = {
 };
 /** A restore that blocks every server in turn, on a healthy network. */
 export const blockingRestore: TargetedRun = {
-  durationMs: 3000,
+  // After this time, the simulator repeats any pending restore, which aborts the first one.
+  // It covers an election and two grace periods: the leader's, and then the followers'.
+  durationMs: 4500,
   faults: [],
   profile: BLOCKING_RESTORES,
   script: restoreWithoutFaults,
