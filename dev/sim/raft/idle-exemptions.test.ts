@@ -5,6 +5,12 @@ import { ErrLeadershipLost } from '../../../raft/errors.ts';
 import { exemptionForLoss, exemptionForRefusal } from './idle-exemptions.ts';
 
 const VOTERS = new Configuration(['a', 'b', 'c'].map((id) => ({ id, address: id })));
+const NEWCOMER = {
+  onlyOneHasClusterID: false,
+  neitherHasClusterID: false,
+  hasOrphanedEntries: false,
+  oldClusterID: null,
+};
 
 it.each([
   { kind: 'transfer leadership to', id: 'b', survivors: ['a', 'b'], expected: null },
@@ -18,7 +24,7 @@ it.each([
 });
 
 it('excuses only the cluster mismatch of a server from before a recovery', () => {
-  const old = { onlyOneHasClusterID: false, oldClusterID: '0a' };
+  const old = { ...NEWCOMER, oldClusterID: '0a' };
   const mismatch = new RaftError('ERR_SERVER_NOT_READY', 'server "d" belongs to cluster 0a.');
   const timeout = new RaftError('ERR_SERVER_NOT_READY', 'no response');
   expect(exemptionForRefusal(mismatch, old)).toBe('old-cluster-id');
@@ -29,12 +35,15 @@ it('excuses only the cluster mismatch of a server from before a recovery', () =>
 });
 
 it.each([
-  [true, 'no-cluster-id'],
-  [false, null],
-])(
-  'excuses refused data only if exactly one side has an ID (%s)',
-  (onlyOneHasClusterID, expected) => {
-    const error = new RaftError('ERR_SERVER_NOT_READY', 'Run "quorate reset DIR" on that server');
-    expect(exemptionForRefusal(error, { onlyOneHasClusterID, oldClusterID: null })).toBe(expected);
-  },
-);
+  [{}, null],
+  [{ onlyOneHasClusterID: true }, 'no-cluster-id'],
+  [{ neitherHasClusterID: true }, null],
+  [{ hasOrphanedEntries: true }, null],
+  [{ neitherHasClusterID: true, hasOrphanedEntries: true }, 'interrupted-join'],
+])('excuses refused data only if its origin cannot be verified (%j)', (known, expected) => {
+  const newcomer = { ...NEWCOMER, ...known };
+  const refusal = new RaftError('ERR_SERVER_NOT_READY', 'Run "quorate reset DIR" on that server');
+  const timeout = new RaftError('ERR_SERVER_NOT_READY', 'no response');
+  expect(exemptionForRefusal(refusal, newcomer)).toBe(expected);
+  expect(exemptionForRefusal(timeout, newcomer)).toBeNull();
+});

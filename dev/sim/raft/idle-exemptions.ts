@@ -27,6 +27,10 @@ export function exemptionForLoss(
 interface Newcomer {
   /** True if either the leader or the server has a cluster ID, but not both. */
   readonly onlyOneHasClusterID: boolean;
+  /** True if neither has a cluster ID. */
+  readonly neitherHasClusterID: boolean;
+  /** True if the server was never a member, and a failed join left it with uncommitted entries. */
+  readonly hasOrphanedEntries: boolean;
   /** The server's cluster ID if a recovery has replaced that ID, and otherwise `null`. */
   readonly oldClusterID: string | null;
 }
@@ -34,8 +38,11 @@ interface Newcomer {
 /** Returns an exemption if `addVoter` was right to refuse the server with this error. */
 export function exemptionForRefusal(error: Error | null, newcomer: Newcomer): Exemption | null {
   if (error === null || !hasCode(error, 'ERR_SERVER_NOT_READY')) return null;
-  const { onlyOneHasClusterID, oldClusterID } = newcomer;
-  if (onlyOneHasClusterID && error.message.includes('reset DIR')) return 'no-cluster-id';
+  const { onlyOneHasClusterID, neitherHasClusterID, hasOrphanedEntries, oldClusterID } = newcomer;
+  if (error.message.includes('reset DIR')) {
+    if (onlyOneHasClusterID) return 'no-cluster-id';
+    if (neitherHasClusterID && hasOrphanedEntries) return 'interrupted-join';
+  }
   if (oldClusterID === null) return null;
   // Only the text of the server's ERR_CLUSTER_MISMATCH reaches the leader.
   return error.message.includes(`belongs to cluster ${oldClusterID}`) ? 'old-cluster-id' : null;

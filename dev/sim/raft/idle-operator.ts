@@ -51,6 +51,17 @@ function sendsClusterID(node: SimNode, leader: SimNode): boolean {
   return (node.raft?.clusterID() ?? node.clusterID) !== '';
 }
 
+/** Returns true if no committed configuration lists `node`, and its last entry is not committed. */
+function hasOrphanedEntries({ id, disk, world }: SimNode): boolean {
+  const { facts } = world.checker;
+  for (let index = 1; index <= facts.committedUpTo; index += 1) {
+    const configuration = facts.committedConfiguration(index);
+    if (configuration !== undefined && isMember(configuration, id)) return false;
+  }
+  const { lastIndex } = disk.durable;
+  return lastIndex > 0 && disk.durable.termAt(lastIndex) !== facts.committedAt(lastIndex)?.term;
+}
+
 /**
  * Checks that a cluster without faults and without client writes can transfer leadership to every
  * voter, add a server and remove one. A write would hide a leader that learns about its followers
@@ -124,20 +135,24 @@ export class IdleOperator {
   }
 
   #add(node: SimNode): Promise<void> {
-    let onlyOneHasClusterID = false;
+    let leaderHasID = false;
+    let nodeHasID = false;
     return this.#perform({
       kind: 'add',
       id: node.id,
       maxCalls: MAX_CHANGE_CALLS,
       retryMs: CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs,
       call: (raft, leader) => {
-        onlyOneHasClusterID = (raft.clusterID() !== '') !== sendsClusterID(node, leader);
+        leaderHasID = raft.clusterID() !== '';
+        nodeHasID = sendsClusterID(node, leader);
         return raft.addVoter(node.id, node.address);
       },
       isDone: (error) => error === null,
       exemptionFor: (error) =>
         exemptionForRefusal(error, {
-          onlyOneHasClusterID,
+          onlyOneHasClusterID: leaderHasID !== nodeHasID,
+          neitherHasClusterID: !leaderHasID && !nodeHasID,
+          hasOrphanedEntries: hasOrphanedEntries(node),
           oldClusterID: this.#recoveries.isInOldCluster(node) ? node.clusterID : null,
         }),
     });

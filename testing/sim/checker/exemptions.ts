@@ -3,6 +3,7 @@ export type Exemption =
   | 'blocking-restore'
   | 'diverged-server'
   | 'installing-snapshot'
+  | 'interrupted-join'
   | 'interrupted-restore'
   | 'no-cluster-id'
   | 'old-cluster-id'
