@@ -15,6 +15,7 @@ const section = /^## Replace a server\n([\s\S]*?)^## /m.exec(
 const steps = section?.[1]?.match(/(?<=^\d\. ).*/gm) ?? [];
 
 const running = new Map<string, PeerProcess>();
+const kinds = new Map<string, Kind>();
 let directory = '';
 
 beforeEach(async () => {
@@ -42,6 +43,7 @@ async function start({ id, address }: Server, kind: Kind, ...more: string[]): Pr
     ...flags,
   ]);
   running.set(id, peer);
+  kinds.set(id, kind);
   await peer.ready();
 }
 
@@ -75,8 +77,10 @@ interface Replacement {
 }
 
 /** Performs one numbered step of the runbook. */
-async function runStep(step: string, { leader, old, server, kind }: Replacement): Promise<void> {
-  const call = /^Call `(\w+)\(/.exec(step)?.[1];
+async function runStep(text: string, { leader, old, server, kind }: Replacement): Promise<void> {
+  const step = text.replace('**Go leader only:** ', '');
+  if (step !== text && kinds.get(leader.id) !== 'go') return;
+  const call = /^Call `(\w+)/.exec(step)?.[1]?.replace('Add', 'add');
   if (call !== undefined) {
     const { id, address } = step.includes("the old server's ID") ? old : server;
     await requestWithRetry(leader.id, call, { server: id, address });

@@ -65,7 +65,8 @@ describe('a join that is interrupted before the server learns the cluster ID', (
     await interruptAddVoter();
     const error = await time.error(a.raft.addVoter(b.id, b.address));
     expect(error?.message).toMatch(
-      /expected an empty server.*reset DIR.*Go server.*empty data directory.*nonvoter first/,
+      /expected an empty server.*leader change.*empty again.*reset DIR.*Go server.*empty data directory/,
     );
+    expect(a.raft.getConfiguration().configuration().servers).toHaveLength(1);
   });
 });
