@@ -14,6 +14,8 @@ import { NetworkTransport } from './network-transport.ts';
 const data = new Uint8Array(8_000_000);
 const small = new AppendEntriesRequest({ term: 1, entries: [logOf(1, 1)] });
 const large = new AppendEntriesRequest({ term: 1, entries: [{ ...logOf(1, 1), data }] });
+/** The receiver rejects this request. */
+const conflicting = new AppendEntriesRequest({ term: 1, prevLogEntry: 1, entries: large.entries });
 
 /** Connects a sender to `b` over a link that needs 43 seconds for {@link data}. */
 function setUp({ timeout = 10_000, maxRPCsInFlight = 0, restoreMs = 0 } = {}) {
@@ -32,7 +34,9 @@ function setUp({ timeout = 10_000, maxRPCsInFlight = 0, restoreMs = 0 } = {}) {
       for await (const _chunk of rpc.reader ?? []);
       await clock.sleep(restoreMs);
       const Response = rpc.reader === null ? AppendEntriesResponse : InstallSnapshotResponse;
-      rpc.respond(new Response({ success: true }), null);
+      const { command } = rpc;
+      const success = command.kind !== 'AppendEntriesRequest' || command.prevLogEntry === 0;
+      rpc.respond(new Response({ success }), null);
     }
   };
   serve().catch(() => {}); // The reader fails if a test cuts the transfer short.
@@ -157,5 +161,33 @@ describe('a large AppendEntries request', () => {
     silenceAll();
     expect((await outcome(append())).seconds).toBe(30);
     expect(await outcome(append())).toEqual({ result: 'ok', seconds: 43 });
+  });
+});
+
+describe('a large AppendEntries request that follows a rejection', () => {
+  type Link = ReturnType<typeof setUp>;
+
+  it('reuses the connection', async () => {
+    const { network, append, outcome } = setUp();
+    for (const request of [conflicting, conflicting, large]) {
+      expect((await outcome(append(request))).result).toBe('ok');
+    }
+    expect(network.dialed).toHaveLength(1);
+  });
+
+  it.each<[string, (link: Link) => Promise<unknown>]>([
+    ['a large request', ({ append }) => append(large)],
+    ['a small request', ({ append }) => append(small)],
+    [
+      'a pipeline',
+      async ({ sender }) => (await sender.appendEntriesPipeline('b', 'b')).appendEntries(large),
+    ],
+  ])('avoids the pool if %s has failed since then', async (_, send) => {
+    const link = setUp();
+    await link.fillPool();
+    await link.outcome(link.append(conflicting));
+    link.silenceAll();
+    expect((await link.outcome(send(link))).result).toContain('i/o timeout');
+    expect(await link.outcome(link.append())).toEqual({ result: 'ok', seconds: 43 });
   });
 });

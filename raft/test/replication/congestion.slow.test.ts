@@ -226,3 +226,23 @@ describe('a leader', () => {
     await untilCaughtUp(await start('c', c.store), 6000);
   });
 });
+
+it('repairs a diverged log without dialing for each conflicting entry', async () => {
+  const { time, network, start, a, b, c, write } = await startCluster();
+  for (const node of [b, c]) await node.stop();
+  expect(await time.result(write(100, 10_000))).toHaveLength(100);
+  await a.stop();
+
+  const others = [await start('b', b.store), await start('c', c.store)];
+  await time.until(() => others.some((node) => node.isLeader()));
+  const successor = others.find((node) => node.isLeader());
+  const writes = Array.from({ length: 200 }, () => successor?.raft.apply(new Uint8Array(10_000)));
+  await time.result(Promise.all(writes));
+  // The next leader starts its search at the end of the log.
+  await successor?.stop();
+
+  const dialedBefore = network.to('a').length;
+  const returned = await start('a', a.store);
+  await time.until(() => returned.fsm.index > 200);
+  expect(network.to('a').length - dialedBefore).toBeLessThan(10);
+});
