@@ -56,6 +56,13 @@ describe.each([
     expect(await entries.read(2, 7, 0)).toHaveLength(1);
   });
 
+  // The check for another cluster's data compares only what one read returns.
+  it('shortens only a scan to save store calls', async () => {
+    const { entries } = setUp(200, []);
+    expect(await entries.read(1, 200, ALL)).toHaveLength(200);
+    expect(await entries.scan(1, 200, ALL)).toHaveLength(entries.readsRanges ? 200 : 64);
+  });
+
   it('returns no entries for an empty range', async () => {
     const { entries } = setUp(10, logsOf(8, 12));
     expect(await entries.read(13, 12, ALL)).toEqual([]);

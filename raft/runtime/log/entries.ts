@@ -8,6 +8,8 @@ import type { Watchdog } from './watchdog.ts';
 
 /** Approximate memory overhead per entry, excluding its data. */
 const ENTRY_OVERHEAD_BYTES = 128;
+/** The batch size of a scan that takes one store call per entry. */
+const ONE_BY_ONE_ENTRIES = 64;
 
 /** Estimates an entry's memory use in bytes. */
 export function sizeOf(entry: Log): number {
@@ -135,10 +137,19 @@ export class Entries {
     const end = Math.max(first, lastStored);
     const logs = isRangeReading(this.#store)
       ? this.#store.getLogRange(first, end, maxBytes)
-      : readOneByOne(this.#store, first, end, maxBytes);
+      : readOneByOne(this.#store, first, end, maxBytes, () => this.#watchdog?.progress(watched));
     if (!isPromiseLike(logs) || this.#watchdog === null) return logs;
     const watched = this.#watchdog.begin(`read of entries ${first} to ${end}`);
     return this.#reads.add(Promise.resolve(logs)).finally(() => this.#watchdog?.end(watched));
+  }
+
+  /**
+   * Like {@link read}, for a caller that loops over a long range. A read cannot be canceled, so the
+   * batch is short if it takes one store call per entry.
+   */
+  scan(first: number, last: number, maxBytes: number): Log[] | Promise<Log[]> {
+    const end = this.readsRanges ? last : Math.min(last, first + ONE_BY_ONE_ENTRIES - 1);
+    return this.read(first, end, maxBytes);
   }
 
   /** Resolves once no read from the store is in progress. */
@@ -163,17 +174,22 @@ export class Entries {
   }
 }
 
-/** Reads a range of entries from a store that does not support `getLogRange`. */
+/**
+ * Reads a range of entries from a store that does not support `getLogRange`. Calls `onProgress`
+ * after each entry, and never synchronously.
+ */
 async function readOneByOne(
   store: LogStore,
   first: number,
   last: number,
   maxBytes: number,
+  onProgress: () => void,
 ): Promise<Log[]> {
   const found: Log[] = [];
   let bytes = 0;
   for (let index = first; index <= last; index += 1) {
     const entry = await store.getLog(index);
+    onProgress();
     bytes += sizeOf(entry);
     if (bytes > maxBytes && found.length > 0) break;
     found.push(entry);

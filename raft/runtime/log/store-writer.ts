@@ -149,8 +149,10 @@ export class StoreWriter {
         ]);
       } else {
         await stable.setUint64(KEY_CURRENT_TERM, term);
+        this.#restartTimeout();
         if (vote !== null) {
           await stable.set(KEY_LAST_VOTE_CANDIDATE, vote.candidate);
+          this.#restartTimeout();
           await stable.setUint64(KEY_LAST_VOTE_TERM, vote.term);
         }
       }
@@ -192,6 +194,7 @@ export class StoreWriter {
     if (index === this.#neededSnapshot.index && term === this.#neededSnapshot.term) return;
     this.#neededSnapshot = { index, term };
     await writeRecord(this.#context.dependencies.stable, NEEDED_SNAPSHOT, this.#neededSnapshot);
+    this.#restartTimeout();
     if (this.#failure !== null) throw this.#failure;
   }
 
@@ -201,7 +204,9 @@ export class StoreWriter {
     return this.#enqueue('dropLog', async () => {
       const startMs = telemetry.nowMs();
       await this.#persistNeededSnapshot();
-      await this.#deleteTail(await dependencies.logs.firstIndex());
+      const first = await dependencies.logs.firstIndex();
+      this.#restartTimeout();
+      await this.#deleteTail(first);
       this.#durableIndex = 0;
       this.#endCompaction();
       telemetry.measureSince('raft.removeOldLogs', startMs);
@@ -215,16 +220,24 @@ export class StoreWriter {
    */
   async #deleteTail(from: number): Promise<void> {
     const { logs, limits } = this.#context.dependencies;
-    for (let last = await logs.lastIndex(); last > 0 && last >= from; ) {
+    let last = await logs.lastIndex();
+    this.#restartTimeout();
+    while (last > 0 && last >= from) {
       if (this.#failure !== null) throw this.#failure;
       await logs.deleteRange(Math.max(from, last - limits.deleteBatchEntries + 1), last);
-      if (this.#watched !== null) this.watchdog.progress(this.#watched);
+      this.#restartTimeout();
       const left = await logs.lastIndex();
+      this.#restartTimeout();
       if (left >= last) {
         throw new RaftError('ERR_STORE_FAILED', `entry ${last} still exists after deleteRange()`);
       }
       last = left;
     }
+  }
+
+  /** Call this between the store calls of one job, so that each call has its own timeout. */
+  #restartTimeout(): void {
+    if (this.#watched !== null) this.watchdog.progress(this.#watched);
   }
 
   /** Resolves once the log is durable up to `index`. Returns undefined if it already is. */
@@ -336,6 +349,7 @@ export class StoreWriter {
     const perform = async (): Promise<void> => {
       await this.#persistNeededSnapshot();
       const first = await logs.firstIndex();
+      this.#restartTimeout();
       const end = Math.min(upTo, first + limits.deleteBatchEntries - 1);
       if (first > 0 && end >= first) await logs.deleteRange(first, end);
       if (first > 0 && end < upTo) return;

@@ -160,7 +160,7 @@ async function* readEntries(
   while (last.index < range.index) {
     signal.throwIfAborted();
     const batchEnd = Math.min(range.index, last.index + dependencies.limits.readAheadEntries);
-    const logs = await entries.read(last.index + 1, batchEnd, dependencies.limits.fsmBatchBytes);
+    const logs = await entries.scan(last.index + 1, batchEnd, dependencies.limits.fsmBatchBytes);
     if (logs.length === 0) break;
     for (const log of logs) {
       if (log.index !== last.index + 1) {

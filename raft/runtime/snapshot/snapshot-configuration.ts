@@ -48,7 +48,7 @@ export async function findConfigurationAt(
  * is past that index.
  */
 async function readConfigurationAt(
-  { node, entries, dependencies }: NodeContext,
+  { node, entries, dependencies, stopSignal }: NodeContext,
   index: number,
 ): Promise<SnapshotConfiguration | null> {
   const { snapshotIndex, clusterID } = node;
@@ -59,7 +59,8 @@ async function readConfigurationAt(
     configurationIndex: base.configurationIndex,
   };
   for (let next = snapshotIndex + 1; next <= index; ) {
-    const batch = await entries.read(next, index, dependencies.limits.scanBatchBytes);
+    stopSignal.throwIfAborted();
+    const batch = await entries.scan(next, index, dependencies.limits.scanBatchBytes);
     if (batch.length === 0) return null;
     for (const entry of batch) {
       const configuration = configurationOf(node, entry);

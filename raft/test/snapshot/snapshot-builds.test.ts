@@ -403,3 +403,43 @@ describe('a fallback snapshot of the live FSM after a failed build', () => {
     expect(builder.baseIDs).toEqual([]);
   });
 });
+
+describe('a snapshot build from a store without getLogRange', () => {
+  const DISK_TIMEOUT_MS = 1000;
+
+  /** Starts a build that reads 200 entries from the store. */
+  async function startBuild(readMs: (index: number) => number) {
+    const store = new HookedStore();
+    const cluster = await singleNode(ListFSM, { store, config: { diskTimeout: DISK_TIMEOUT_MS } });
+    await applyMany(cluster, cluster.leader, 200);
+    await restart(cluster.nodes, cluster.leader);
+    const reads: number[] = [];
+    store.onRead = (index) => {
+      reads.push(index);
+      return cluster.time.clock.sleep(readMs(index));
+    };
+    const { raft } = cluster.leader;
+    return { ...cluster, raft, reads, built: raft.snapshot().error() };
+  }
+
+  it('does not count many quick reads as a stalled disk', async () => {
+    const { time, raft, reads, built } = await startBuild(() => 50);
+    await time.until(() => reads.length === 200 || raft.status().diskStall !== null);
+    expect(raft.status().diskStall).toBeNull();
+    expect(await time.result(built)).toBeNull();
+  });
+
+  it('stops the server if one read hangs', async () => {
+    const { time, raft, reads } = await startBuild((index) => (index === 50 ? 1e9 : 50));
+    await time.until(() => reads.includes(50));
+    await time.pass(1.1 * DISK_TIMEOUT_MS);
+    expect(raft.fatal?.code).toBe('ERR_STORE_TIMEOUT');
+  });
+
+  it('finishes only a short batch of reads at shutdown', async () => {
+    const { time, leader, reads } = await startBuild(() => 1);
+    await time.until(() => reads.length > 0);
+    await time.result(leader.stop());
+    expect(reads).toHaveLength(64);
+  });
+});

@@ -9,6 +9,7 @@ const STEP_DOWN_MS = 10_000;
 const MARGIN_MS = 1500;
 /** Long enough for an election with several split votes. */
 const ELECTION_MS = 8000;
+const POLL_MS = 250;
 
 /** Stall durations on both sides of the time to step down, and of the time to stop. */
 export const STALL_DURATIONS_MS = [STEP_DOWN_MS, DISK_TIMEOUT_MS].flatMap((thresholdMs) => [
@@ -94,4 +95,13 @@ function checkCommits(cluster: SupervisedCluster, { durationMs }: Stall): void {
       check(cluster, facts.committedUpTo > before, 'one stalled disk blocked all commits');
     });
   });
+}
+
+/** Checks throughout a run without disk faults that no server reports a stall. */
+export function expectNoStalls(cluster: SupervisedCluster): void {
+  for (const { id, raft } of cluster.nodes) {
+    const stall = raft?.status().diskStall;
+    check(cluster, !stall, `${id} reports that a healthy disk is stalled: ${stall?.operation}`);
+  }
+  cluster.later(POLL_MS, () => expectNoStalls(cluster));
 }

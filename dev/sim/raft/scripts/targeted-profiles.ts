@@ -342,3 +342,16 @@ export const DISK_STALLS: Partial<Profile> = {
   proposalsPerSecond: 5,
   diskSpeed: { minSyncMs: 0.2, maxSyncMs: 3 },
 };
+
+/** A store with only Go's methods, which needs a round trip for each entry that it reads. */
+export const REMOTE_STORES: Partial<Profile> = {
+  ...DISK_STALLS,
+  segmentBytes: 0,
+  atomicStores: false,
+  cachedEntries: 0,
+  readDelayMs: 25,
+  limits: { ...NODE_LIMITS, recentEntries: 64 },
+  maxAppendEntries: 64,
+  snapshotThreshold: 300,
+  proposalsPerSecond: 40,
+};

@@ -19,6 +19,7 @@ import {
   wipeInitialVoter,
 } from './disk-rollbacks.ts';
 import {
+  expectNoStalls,
   STALL_DURATIONS_MS,
   STALL_TARGETS,
   type Stall,
@@ -77,6 +78,7 @@ import {
   ORPHANS,
   PARTITION_FAULTS,
   PROMOTIONS,
+  REMOTE_STORES,
   RESTORES_ONLY,
   SIBLINGS,
   SLOW_INSTALLS,
@@ -269,6 +271,13 @@ export function stalledDisks(stall: Stall): TargetedRun {
   };
 }
 
+/** Snapshot builds that make hundreds of quick store calls. */
+export const remoteStores: TargetedRun = {
+  ...scripted(REMOTE_STORES, expectNoStalls, 30_000),
+  builderShare: 1,
+  durableShare: 0,
+};
+
 /** Returns a run with some of its profile replaced. */
 export function varied(run: TargetedRun, profile: Partial<Profile>): TargetedRun {
   return { ...run, profile: { ...run.profile, ...profile } };
@@ -333,6 +342,7 @@ const weightedRuns: readonly (readonly [number, TargetedRun])[] = [
   [1, retriedRestores],
   [1, varied(retriedRestores, { readableSinks: false })],
   [1, varied(retriedRestores, { nodes: 5, mixedConfigs: true, oldNodes: true })],
+  [1, remoteStores],
   ...STALLS.map((stall) => [1, stalledDisks(stall)] as const),
 ];
 const targetedRuns = weightedRuns.flatMap(([weight, run]) =>
