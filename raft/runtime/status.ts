@@ -30,7 +30,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     isBootstrapping: false,
     role: raftStateToString(published.role),
     waitingFor: null,
-    leader: published.leaderID,
+    leader: leaderIDOf(runner),
     leaderlessMs: published.leaderAddress === '' ? nowMs - runner.leaderLostMs : null,
     term: published.term,
     lastIndex: published.lastIndex,
@@ -55,6 +55,13 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     restarts: dependencies.logs.diskReport?.restarts() ?? 0,
     rejectedPeers: node.rejectedPeers.recent(nowMs),
   };
+}
+
+/** Old releases of hashicorp/raft send only the leader's address, so its ID may need a lookup. */
+function leaderIDOf({ node, published }: NodeContext): string {
+  if (published.leaderID !== '') return published.leaderID;
+  const { servers } = node.configurations.latest;
+  return servers.find(({ address }) => address === published.leaderAddress)?.id ?? '';
 }
 
 /**

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { Gate, ListFSM } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { AppendEntriesRequest } from '../../ports/messages.ts';
 
 it('reports a slow apply in applyLagMs and applyMs', async () => {
   const fsm = new ListFSM();
@@ -51,5 +52,19 @@ it('reports a partitioned follower’s first replication error and its time with
   transport.appendEntries = send;
   nodes.connect();
   await time.until(() => seen()?.failure === null, 'the follower recovers');
+  await nodes.close();
+});
+
+it('looks up the ID of a leader that sends only its address', async () => {
+  const { nodes, time, leader, others } = await startWithLeader(3);
+  const [{ id, address, raft }] = firstOf(others, 1);
+  const heartbeat = new AppendEntriesRequest({
+    rpcHeader: { protocolVersion: 3 },
+    term: raft.currentTerm() + 1,
+    leader: utf8(leader.address),
+  });
+  await time.result(leader.transport.appendEntries(id, address, heartbeat));
+  expect(raft.leaderWithID()).toEqual({ id: '', address: leader.address });
+  expect(raft.status().leader).toBe(leader.id);
   await nodes.close();
 });
