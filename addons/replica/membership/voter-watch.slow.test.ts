@@ -112,6 +112,46 @@ describe('a replacement voter', () => {
   );
 });
 
+describe('a rollout without automatic removal', () => {
+  /** Starts a, b and c, and then stops a. Replica d has not started yet. */
+  async function stopOneOfThree(): Promise<Replicas> {
+    const all = newReplicas([]);
+    for (const id of ['a', 'b', 'c']) discover(all, id, ['a']);
+    for (const replica of all.replicas) replica.removal = { after: 5000 };
+    await started(all);
+    all.crash(all.get('a'));
+    discover(all, 'd', ['a']);
+    all.get('d').removal = { after: 5000 };
+    return all;
+  }
+
+  it.each<[string, (all: Replicas) => unknown]>([
+    ['restarts', (all) => all.start()],
+    [
+      'is removed',
+      (all) => all.call(all.get('b'), (node) => node.membership.leave(all.addressOf('a'), 9000)),
+    ],
+  ])('keeps the replacement waiting until the old voter %s', async (_, release) => {
+    const all = await stopOneOfThree();
+    all.start([all.get('d')]);
+    await all.run(20_000);
+    expect(all.get('d').isReady).toBe(false);
+    expect(membersOf(all, 'd')).toEqual(['a', 'b', 'c', 'd']);
+    expect(statusOf(all, 'd')?.waitingFor).toMatch(
+      /a is not responding.*Restart.*remove ADDRESS a/,
+    );
+    await release(all);
+    await all.until('d ready', () => all.get('d').isReady, 10_000);
+  });
+
+  it.each(['b', 'c'])('lets %s restart in a cluster of the expected size', async (id) => {
+    const all = await stopOneOfThree();
+    all.crash(all.get(id));
+    all.start([all.get(id)]);
+    await all.until(`${id} ready`, () => all.get(id).isReady, 10_000);
+  });
+});
+
 describe('voter removal', () => {
   it('rejects removing a healthy voter needed for quorum, but removes the dead one', async () => {
     const all = await started(newReplicas(['a', 'b', 'c']));
@@ -166,7 +206,7 @@ describe('voter removal', () => {
     all.crash(all.get('d'));
     all.start([all.get('d')]);
     await all.run(20_000);
-    expect(all.get('d').isReady).toBe(true);
+    expect(membersOf(all, 'd')).toEqual(['a', 'b', 'c', 'd']);
     all.start();
     await all.run(5000);
     expect(runnerOf(all, 'a').waitCodes).toContain('ERR_EMPTY_VOTER');

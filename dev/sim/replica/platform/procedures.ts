@@ -7,7 +7,7 @@ import {
 } from '../../../../testing/sim/disk/corruption.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
-import { removeLostVoter } from '../operator-tasks.ts';
+import { removeLostVoter, removeMember } from '../operator-tasks.ts';
 import type { Operator } from './operator.ts';
 import type { Host, Manifest } from './service.ts';
 import { CALL_TIMEOUT_MS, reset } from './subcommands.ts';
@@ -84,12 +84,37 @@ async function startSuccessor(operator: Operator, lost: Host): Promise<void> {
   await operator.untilReady([addSuccessor(operator, lost, id)]);
 }
 
+/** Starts a replacement with a new ID, and removes the lost voter only if the replacement asks. */
+async function rollOutSuccessor(operator: Operator, lost: Host): Promise<void> {
+  const host = addSuccessor(operator, lost, operator.newID());
+  const asksForRemoval = (): boolean =>
+    host.running?.replica.status().waitingFor?.includes(`${lost.id} is not responding`) ?? false;
+  await operator.retry(async () => {
+    await operator.waitFor(`${host.id} to join`, () => isServingRequests(host) || asksForRemoval());
+    if (isServingRequests(host)) return true;
+    // Remove it by ID, because the replacement may have its address.
+    const leader = operator.site.service.cluster.newestLeader();
+    if (leader !== undefined) await operator.waitForExit(removeMember(leader, lost));
+    return new Error(`${host.id} is still waiting for the removal of ${lost.id}`);
+  });
+}
+
+/** True if the operator removes voters, and every replica's `expect` is the size of the cluster. */
+function hasManualRollouts({ hosts, site: { service } }: Operator): boolean {
+  const manifests = hosts.map((host) => service.manifestOf(host));
+  return (
+    service.minVoters === null &&
+    manifests.every((manifest) => 'expect' in manifest && manifest.expect === hosts.length)
+  );
+}
+
 async function replaceAll(operator: Operator): Promise<void> {
+  const isRollout = hasManualRollouts(operator) && operator.chance(0.7);
   for (const host of operator.shuffled(operator.hosts)) {
     if (operator.chance(0.85)) await operator.stop(host);
     operator.powerOff(host);
     await operator.pause(1000);
-    await startSuccessor(operator, host);
+    await (isRollout ? rollOutSuccessor : startSuccessor)(operator, host);
   }
 }
 
