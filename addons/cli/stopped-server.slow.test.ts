@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { quorate } from '../../dev/fixtures/admin/admin-cluster.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
-import { logOf } from '../../dev/fixtures/runtime.ts';
+import { ListFSM, logOf } from '../../dev/fixtures/runtime.ts';
+import { defaultConfig, newRaft } from '../../index.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration } from '../../raft/configuration.ts';
@@ -97,4 +98,22 @@ it('reports the bounds of a corrupt log as null', async () => {
   await writeFile(segment, (await readFile(segment)).fill(0xff, 48, 49));
   const { code, out } = await quorate('log', directory, '--json');
   expect([code, JSON.parse(out)]).toMatchObject([1, { firstIndex: null, lastIndex: null }]);
+});
+
+it('advises fixing restore() before a reset if only the newest snapshot is unrestorable', async () => {
+  const store = await newWALStore({ path });
+  const snapshots = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
+  const [, transport] = newInmemTransport('a');
+  const members = new Configuration([{ id: 'a', address: 'a' }]);
+  const older = await snapshots.create(1, 1, 1, members, 1, transport);
+  await older.write(Buffer.from('[]'));
+  await older.close();
+  await store.deleteRange(1, 2);
+  const config = { ...defaultConfig(), localID: 'a', logger: silentLogger };
+  const starting = newRaft(config, new ListFSM(), store, store, snapshots, transport);
+  await expect(starting).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
+  await store.close();
+
+  const { out } = await quorate('status', directory);
+  expect(out.match(/#[\w-]+/g)).toEqual(['#a-snapshot-cannot-be-restored', '#reset-a-server']);
 });

@@ -72,7 +72,8 @@ export function knownFailureFinding({
   const advice: Advice[] = [
     `run ${cliInvocation('verify', directory)} on its machine, and follow its advice`,
   ];
-  if (failure.code === 'ERR_STARTUP') {
+  // If only the newest snapshot is unrestorable, startup reports the entries in it as missing.
+  if (failure.code === 'ERR_STARTUP' || failure.code === 'ERR_STATE_CORRUPT') {
     advice.push(
       'if verify finds nothing and the log says "failed to restore snapshot", keep the other ' +
         `servers running, and follow ${RUNBOOKS.unrestorableSnapshot}`,
