@@ -194,7 +194,7 @@ export interface RaftNode {
    *
    * If the leader changes during the catch-up, before the server has learned the cluster ID, the next
    * leader may refuse it with `ERR_SERVER_NOT_READY`. Nothing is lost: start that server empty again,
-   * under a new ID, and repeat the call.
+   * with a new ID, and with a new address if Go servers are or were involved. Then repeat the call.
    *
    * A repeated call with the same ID and address shares the running catch-up and its result. Each
    * call has its own `prevIndex` check, and aborting one call does not fail another. Unlike in Go, a
@@ -232,8 +232,8 @@ export interface RaftNode {
    * because nonvoters do not affect quorum. A server that appears to hold another cluster's data is
    * rejected. Requires protocol version 3. See {@link RaftNode.addVoter} for parameters and errors.
    *
-   * As in Go, an unreachable server's data is never checked, even when it is promoted later. Nor is
-   * the data at a nonvoter's new address. To add a voter, call `addVoter` alone, which checks it.
+   * As in Go, an unreachable server's data is never checked, even when it is promoted later. This call
+   * does not check the data at a nonvoter's new address either. To add a voter, call `addVoter` alone.
    *
    * As in Go, a voter keeps its vote. Its new address is checked as in `addVoter`, so the server must
    * be reachable there. For a nonvoter, the call cancels a promotion that is in progress. Go:

@@ -54,17 +54,20 @@ async function recoverAlone(oldEntries: number) {
   return { nodes, time: nodes.time, a, b };
 }
 
-describe.each(RECIPES)('the join recipe in %s', (page, recipe, wrap) => {
-  /** Resolves with the recipe's error, or null. */
-  function join(raft: Raft, id: string, address: string): Promise<unknown> {
-    const [printed = ''] = recipe.exec(readText(page)) ?? [];
-    const { code } = transformSync(wrap(printed), { loader: 'ts' });
-    const run = new Function('raft', 'id', 'address', `return (async () => { ${code} })()`);
-    return run(raft, id, address).then(
+/** Returns a function that runs a printed recipe, and resolves with its error or null. */
+function compile(page: string, recipe: RegExp, wrap: (code: string) => string) {
+  const [printed = ''] = recipe.exec(readText(page)) ?? [];
+  const { code } = transformSync(wrap(printed), { loader: 'ts' });
+  const run = new Function('raft', 'id', 'address', `return (async () => { ${code} })()`);
+  return (raft: Raft, id: string, address: string): Promise<unknown> =>
+    run(raft, id, address).then(
       () => null,
       (error: unknown) => error,
     );
-  }
+}
+
+describe.each(RECIPES)('the join recipe in %s', (page, recipe, wrap) => {
+  const join = compile(page, recipe, wrap);
 
   describe.each(['starts 200 ms late', 'has its address corrected'])(
     'if the server %s',
@@ -95,4 +98,22 @@ describe.each(RECIPES)('the join recipe in %s', (page, recipe, wrap) => {
       });
     },
   );
+});
+
+it.each([
+  [0, true],
+  [2, false],
+])('checks a corrected address in the quick reply: %i old entries', async (oldEntries, isAdded) => {
+  const join = compile(
+    'docs/migration/porting-from-go.md',
+    /^async function handleQuickJoin.*?^}/ms,
+    (code) => `const console = { error() {} }; ${code}; await handleQuickJoin(raft, id, address);`,
+  );
+  const { nodes, time, a, b } = await recoverAlone(oldEntries);
+  expect(await time.result(join(a.raft, b.id, 'wrong:1'))).toBeNull();
+  await time.pass(1000); // The promotion at the wrong address fails.
+  await b.start();
+  nodes.connect();
+  expect((await time.result(join(a.raft, b.id, b.address))) === null).toBe(isAdded);
+  expect(hasVote(a.raft.getConfiguration().configuration(), b.id)).toBe(isAdded);
 });

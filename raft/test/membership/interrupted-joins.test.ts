@@ -65,7 +65,7 @@ describe('a join that is interrupted before the server learns the cluster ID', (
     await interruptAddVoter();
     const error = await time.error(a.raft.addVoter(b.id, b.address));
     expect(error?.message).toMatch(
-      /expected an empty server.*leader change.*empty again.*reset DIR.*Go server.*empty data directory/,
+      /expected an empty server.*leader change.*start it empty.*new ID.*new address if Go/,
     );
     expect(a.raft.getConfiguration().configuration().servers).toHaveLength(1);
   });
