@@ -81,12 +81,8 @@ export function knownFailureFinding({
   }
   if (failure.code === 'ERR_STATE_CORRUPT') {
     advice.push(
-      `if verify finds nothing, start ${name} with the database that belongs to this directory`,
-      step(
-        `if verify finds nothing and that database is lost, follow ${RUNBOOKS.reset}`,
-        ['reset'],
-        [id],
-      ),
+      `otherwise, if verify finds nothing, start ${name} with the database that belongs to this directory`,
+      step(`in that case, if the database is lost, follow ${RUNBOOKS.reset}`, ['reset'], [id]),
     );
   }
   return { code: 'data-corrupt', id, cause: `${stopped}: ${failureText(failure)}.`, advice };
