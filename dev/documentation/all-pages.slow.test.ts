@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { allPaths, readText } from '../lint/source-tree.ts';
@@ -27,6 +28,12 @@ const IN_BROWSER = 'docs/guides/browser.md';
 
 const API_REPORT = 'docs/api-report/quorate.api.md';
 
+/** Points imports of the reader's copy of the go-msgpack codec at `specifier`. */
+function withCodec(example: Example, specifier: string): Example {
+  return { ...example, text: example.text.replaceAll('./go-msgpack/codec.ts', specifier) };
+}
+const BUILT_CODEC = pathToFileURL(join(ROOT, 'dist/examples/go-msgpack/codec.js')).href;
+
 const documents = allPaths().filter((path) => path.endsWith('.md') && path !== API_REPORT);
 const blocks = documents.flatMap((path) => codeBlocks(path, readText(path)));
 const isTutorial = ({ document }: CodeBlock) => document === TUTORIAL;
@@ -51,7 +58,11 @@ describe('example code', () => {
   afterAll(() => rm(directory, { recursive: true, force: true }));
 
   async function runExample(example: Example): Promise<string> {
-    const args = ['--input-type=module', '--eval', transpileExample(example)];
+    const args = [
+      '--input-type=module',
+      '--eval',
+      transpileExample(withCodec(example, BUILT_CODEC)),
+    ];
     const { stdout } = await run(process.execPath, args, {
       // Each example gets its own data directory and resolves packages from the parent.
       cwd: await mkdtemp(join(directory, 'example-')),
@@ -66,7 +77,8 @@ describe('example code', () => {
   });
 
   it('type-checks in Markdown files and doc comments', () => {
-    expect(typeErrors(ROOT, [...programs, ...docCommentExamples])).toEqual([]);
+    const resolved = programs.map((one) => withCodec(one, './examples/go-msgpack/codec.ts'));
+    expect(typeErrors(ROOT, [...resolved, ...docCommentExamples])).toEqual([]);
   });
 
   describe('in the API reference', () => {

@@ -1,15 +1,14 @@
-/** Runs the porting guide's codec and FSM against the samples in dev/interop/go/codec. */
+/** Runs the go-msgpack codec and the encoding page's code against the samples in dev/interop/go/codec. */
 import { execFileSync } from 'node:child_process';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { transformSync } from 'esbuild';
 import { afterAll, describe, expect, it } from 'vitest';
-import { codeBlocks } from '../documentation/code-blocks.ts';
-import { concatenateBlocks, transpileExample } from '../documentation/programs.ts';
+import { encodingExample } from '../documentation/go-encoding.ts';
 import { readText } from '../lint/source-tree.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
 
-const GUIDE = 'docs/migration/porting-from-go.md';
 const GO_CODEC = 'dev/interop/go/bin/codec';
 const MAX_UINT64 = 2n ** 64n - 1n;
 
@@ -18,13 +17,19 @@ type Convert = (value: unknown) => unknown;
 const directory = userDirectory(['@msgpack/msgpack']);
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
+async function importCode(name: string, code: string) {
+  await writeFile(join(directory, name), code);
+  return import(join(directory, name));
+}
+
+/** Imports a configured copy of the codec, together with the page's FSM. */
 async function importGuide(timeNotBuiltin: boolean) {
-  const section = /^## Keeping your Go encoding\n[\s\S]*?^## /m.exec(readText(GUIDE))?.[0] ?? '';
-  const code = transpileExample(concatenateBlocks(GUIDE, codeBlocks(GUIDE, section)));
+  const { code } = transformSync(readText('examples/go-msgpack/codec.ts'), { loader: 'ts' });
   const configured = code.replace(/(?<=TIME_NOT_BUILTIN = )false/, String(timeNotBuiltin));
-  const path = join(directory, `codec-${timeNotBuiltin}.mjs`);
-  await writeFile(path, `${configured}\nexport { Timestamp };`);
-  return import(path);
+  const name = `codec-${timeNotBuiltin}.mjs`;
+  const codec = await importCode(name, `${configured}\nexport { Timestamp };`);
+  const fsm = encodingExample('ItemStore').replaceAll('go-msgpack/codec.ts', name);
+  return { ...codec, ...(await importCode(`fsm-${name}`, fsm)) };
 }
 
 const byteByByte = (data: Uint8Array) => Readable.from(Array.from(data, (byte) => Buffer.of(byte)));
@@ -105,6 +110,13 @@ describe.each([
     checkInGo('values', encode(decode(fromGo('values'))));
   });
 
+  it('keeps whole floats in an interface{}, even between threads', () => {
+    const decoded = decode(fromGo('floats'));
+    checkInGo('floats', encode(guide.asJSONValue(decoded)));
+    checkInGo('floats', encode(structuredClone(guide.asJSONValue(decoded))));
+    expect(() => checkInGo('floats', encode(decoded))).toThrow(/expected .* got/);
+  });
+
   it('applies and writes a command with a type byte', () => {
     const fsm = new ItemStore();
     fsm.apply({ data: new Uint8Array(fromGo('command')), index: 1 });
@@ -145,4 +157,36 @@ it('throws instead of altering a value', async () => {
   expect(() => decode(Buffer.from('d40000', 'hex'))).toThrow('time extension');
   expect(() => asNumber(MAX_UINT64)).toThrow('safe integer');
   expect(() => asString(latin1('\xff'))).toThrow('utf-8');
+});
+
+describe('with encoding/json', async () => {
+  const code = encodingExample('parseGoJSON');
+  const { parseGoJSON, stringifyGoJSON } = await importCode('json.mjs', code);
+  const go = (action: string, sample: string, input = '') =>
+    execFileSync(GO_CODEC, [action, 'json', sample], { input, encoding: 'utf8' });
+
+  it('reads and writes every type in the table', () => {
+    const read = parseGoJSON(go('write', 'json'));
+    const converted = { ...read, Ints: read.Ints.map(BigInt), Floats: read.Floats.map(Number) };
+    expect(converted).toEqual({
+      Ints: [0n, -1n, 2n ** 53n - 1n, 2n ** 53n + 1n, -(2n ** 63n), 2n ** 63n - 1n],
+      Flags: MAX_UINT64,
+      Floats: [7, 2, 0.1 + 0.2, 1_234_567_890_123_456.5, 1e20, 1e300, 1e-7],
+      Strings: ['\\', '":9007199254740993,"', '9007199254740993', '\\ud800', '<é😀\u2028'],
+      Value: Buffer.from('1f8bff00c3', 'hex').toString('base64'),
+      Time: '2023-11-14T22:13:20.123456789Z',
+      Nil: null,
+    });
+    for (const value of [read, converted]) go('check', 'json', stringifyGoJSON(value));
+  });
+
+  it('replaces the same surrogates as Go, in both keys and values', () => {
+    const parts = ['\\ud83d', '\\uDE00', '\\\\', 'ud83d', '\\"', '😀', '\\ud7ff'];
+    const texts = parts.flatMap((a) => parts.flatMap((b) => parts.map((c) => a + b + c)));
+    const json = `[${texts.map((text) => `{"${text}":"${text}"}`).join()}]`;
+    const inGo = JSON.parse(go('echo', 'strings', json));
+    expect(JSON.parse(json)).not.toEqual(inGo);
+    expect(parseGoJSON(json)).toEqual(inGo);
+    expect(JSON.parse(stringifyGoJSON(JSON.parse(json)))).toEqual(inGo);
+  });
 });

@@ -78,10 +78,11 @@ export function fileListProblems(files: readonly string[], targets: Iterable<str
   ];
 }
 
-/** Reports any difference between a tarball's example code and the files that raft-kv imports. */
+/** Reports any difference between a tarball's example code and the files that users copy. */
 export async function exampleProblems(files: readonly string[]): Promise<string[]> {
   const { metafile } = await build({
-    entryPoints: ['examples/raft-kv/server.ts'],
+    entryPoints: ['examples/raft-kv/server.ts', 'examples/go-msgpack/codec.ts'],
+    outdir: 'unused',
     bundle: true,
     packages: 'external',
     format: 'esm',

@@ -2,7 +2,7 @@
  * The state machine. Both the main thread and the snapshot worker import this module.
  *
  * Do not copy this encoding into a port of a Go service, because msgpackr corrupts go-msgpack data.
- * See docs/migration/porting-from-go.md#keeping-your-go-encoding.
+ * See docs/migration/go-encoding.md.
  */
 import { pipeline } from 'node:stream/promises';
 import { pack, UnpackrStream, unpack } from 'msgpackr';

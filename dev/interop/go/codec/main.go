@@ -1,12 +1,16 @@
-// Command codec is the Go side of the tests of the porting guide's codec.
+// Command codec is the Go side of the tests of docs/migration/go-encoding.md.
 //
 //	codec write HANDLE SAMPLE    prints the encoded sample
 //	codec check HANDLE SAMPLE    fails unless standard input decodes to the sample
+//	codec echo HANDLE SAMPLE     decodes standard input into the sample's types, and prints it
+//
+// The handle "json" selects encoding/json.
 package main
 
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"io"
 	"log"
 	"math"
@@ -47,6 +51,16 @@ type Values struct {
 	Omitted string `codec:",omitempty"`
 }
 
+type JSONValues struct {
+	Ints    []int64
+	Flags   uint64
+	Floats  []float64
+	Strings []string
+	Value   []byte
+	Time    time.Time
+	Nil     []int
+}
+
 func unix(seconds, nanoseconds int64) time.Time { return time.Unix(seconds, nanoseconds).UTC() }
 
 func filled(size int) []byte { return bytes.Repeat([]byte{0xff}, size) }
@@ -56,6 +70,16 @@ var item = Item{"\xff", []byte{0x1f, 0x8b, 0xff, 0, 0xc3}, math.MaxUint64, unix(
 var samples = map[string][]any{
 	"command":  {setItem, item},
 	"snapshot": {Header{1 << 40}, setItem, item, setItem, Item{}, setItem, Item{Key: "\xfe", Value: []byte{0}}},
+	"floats":   {map[string]any{"memory": float64(1 << 28), "list": []any{0.0, 0.5, true, nil, "é", map[string]any{"n": -3.0}}}},
+	"strings":  {[]map[string]string{}},
+	"json": {JSONValues{
+		Ints:    []int64{0, -1, 1<<53 - 1, 1<<53 + 1, math.MinInt64, math.MaxInt64},
+		Flags:   math.MaxUint64,
+		Floats:  []float64{7, 2, 0.30000000000000004, 1234567890123456.5, 1e20, 1e300, 1e-7},
+		Strings: []string{`\`, `":9007199254740993,"`, "9007199254740993", `\ud800`, "<é😀\u2028"},
+		Value:   item.Value,
+		Time:    item.Modified,
+	}},
 	"values": {Values{
 		Header:  Header{7},
 		Strings: []string{"", "\ufeffé😀"},
@@ -71,6 +95,9 @@ var samples = map[string][]any{
 }
 
 func open(name string, r io.Reader, w io.Writer) (encode, decode func(any) error) {
+	if name == "json" {
+		return json.NewEncoder(w).Encode, json.NewDecoder(r).Decode
+	}
 	if name == "v0.5" {
 		handle := &old.MsgpackHandle{}
 		return old.NewEncoder(w, handle).Encode, old.NewDecoder(r, handle).Decode
@@ -122,6 +149,10 @@ func main() {
 	handle, sample := os.Args[2], samples[os.Args[3]]
 	if os.Args[1] == "write" {
 		write(handle, sample, os.Stdout)
+		return
+	}
+	if os.Args[1] == "echo" {
+		write(handle, read(handle, sample, bufio.NewReader(os.Stdin)), os.Stdout)
 		return
 	}
 	// Compare with Go's own round trip, in which v0.5 turns empty bytes into nil.
