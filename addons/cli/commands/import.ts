@@ -20,15 +20,18 @@ export function addImport({ command, terminal }: Program): void {
     'import /go-data /data',
   );
   const store = new Option('--store <name>', 'the type of store to create').choices(IMPORT_STORES);
-  subcommand.addOption(store.default('lmdb')).action(async (from, to, flags) => {
-    try {
-      await importDirectory(from, to, terminal.print, flags.store);
-    } catch (error) {
-      if (!(error instanceof CorruptSourceError)) throw error;
-      const text = `${error.message}\nNothing was imported. ${REPLACE_GO_SERVER}`;
-      throw new Failure(Exit.Problem, text);
-    }
-    terminal.print(`ok: start the server on ${to}, and never again on ${from}`);
-    await warnIfRootOwned(to, terminal);
-  });
+  subcommand
+    .addOption(store.default('lmdb'))
+    .option('--allow-empty-snapshot', "the state is empty, or the port opens the Go FSM's database")
+    .action(async (from, to, flags) => {
+      try {
+        await importDirectory(from, to, terminal.print, flags);
+      } catch (error) {
+        if (!(error instanceof CorruptSourceError)) throw error;
+        const text = `${error.message}\nNothing was imported. ${REPLACE_GO_SERVER}`;
+        throw new Failure(Exit.Problem, text);
+      }
+      terminal.print(`ok: start the server on ${to}, and never again on ${from}`);
+      await warnIfRootOwned(to, terminal);
+    });
 }

@@ -33,6 +33,13 @@ const SNAPSHOT_FILES = ['meta.json', 'state.bin'];
 export const IMPORT_STORES = ['lmdb', 'wal'] as const;
 type StoreName = (typeof IMPORT_STORES)[number];
 
+/** The flags of `quorate import`. */
+interface ImportFlags {
+  /** Default: `lmdb`. */
+  readonly store?: StoreName;
+  readonly allowEmptySnapshot?: boolean;
+}
+
 /** Resolves symbolic links in a path whose trailing components may not exist. */
 function realPath(path: string): string {
   if (existsSync(path)) return realpathSync(path);
@@ -116,8 +123,17 @@ async function copySnapshot(from: string, to: string): Promise<void> {
   await syncDirectory(dirname(to));
 }
 
+function emptySnapshot({ id, index }: SnapshotMeta): NotADataDirectory {
+  return new NotADataDirectory(
+    `the newest snapshot, ${id}, is empty. The FSM's own database is not copied, so the server ` +
+      `would lack every write up to entry ${index}. Make your Go Persist method write the whole ` +
+      'state, and take a new snapshot on every server. Pass --allow-empty-snapshot only if the ' +
+      'state really is empty, or if your port opens that database itself',
+  );
+}
+
 /** Copies the snapshots, and returns the newest. */
-async function copySnapshots(from: string, to: string, report: Report) {
+async function copySnapshots(from: string, to: string, report: Report, flags: ImportFlags) {
   await checkSnapshotFiles(from);
   const { good, bad } = await readSnapshots(from);
   const [first] = bad;
@@ -132,6 +148,7 @@ async function copySnapshots(from: string, to: string, report: Report) {
     if (!isOld) throw new CorruptSourceError(`${path}: ${error.message}`);
     report(`skipping snapshot ${age.id}, because a newer one is valid: ${error.message}`);
   }
+  if (good[0]?.size === 0 && !flags.allowEmptySnapshot) throw emptySnapshot(good[0]);
   for (const { id, size } of good) {
     report(`copying snapshot ${id}, ${size} bytes`);
     await copySnapshot(join(from, id), join(to, id));
@@ -197,7 +214,7 @@ async function copyLog(
   await to.storeLogs(batch);
 }
 
-async function convert(source: GoDirectory, to: string, report: Report, name: StoreName) {
+async function convert(source: GoDirectory, to: string, report: Report, flags: ImportFlags) {
   const { logs, stable } = await source.openStores(report);
   // An unrecognized log looks empty, but may hold acknowledged entries.
   if (logs === undefined) {
@@ -209,10 +226,10 @@ async function convert(source: GoDirectory, to: string, report: Report, name: St
   const snapshots = await source.snapshots();
   const copies = join(to, 'snapshots');
   await mkdir(copies, DIRECTORY_MODE);
-  const newest = await copySnapshots(snapshots, copies, report);
+  const newest = await copySnapshots(snapshots, copies, report, flags);
   const path = join(to, 'raft');
   const store =
-    name === 'wal'
+    flags.store === 'wal'
       ? await newWALStore({ path, segmentBytes: SEGMENT_BYTES })
       : await newLMDBStore({ path });
   try {
@@ -233,14 +250,15 @@ async function convert(source: GoDirectory, to: string, report: Report, name: St
  * `to`/snapshots. Never modifies `from`. The result is renamed into place once complete and synced.
  *
  * @throws CorruptSourceError; NotADataDirectory if `from` is in use or is not a single Go server's
- *   directory, if its snapshots are not found or are not regular files, or if `to` exists or is
- *   next to a Go store's file; a system or store error if a file cannot be read or written
+ *   directory, if its snapshots are not found or are not regular files, if the newest one is empty
+ *   and that is not allowed, or if `to` exists or is next to a Go store's file; a system or store
+ *   error if a file cannot be read or written
  */
 export async function importDirectory(
   from: string,
   to: string,
   report: Report,
-  store: StoreName = 'lmdb',
+  flags: ImportFlags = {},
 ): Promise<void> {
   const target = resolve(to);
   const unfinished = `${target}.importing`;
@@ -250,7 +268,7 @@ export async function importDirectory(
   await mkdir(unfinished, DIRECTORY_MODE);
   try {
     const before = await source.modificationTimes();
-    await convert(source, unfinished, report, store);
+    await convert(source, unfinished, report, flags);
     if ((await source.modificationTimes()) !== before) {
       throw new NotADataDirectory(`a server is writing to ${from}: stop it first`);
     }

@@ -1,11 +1,23 @@
 import { execFileSync } from 'node:child_process';
 import { createReadStream } from 'node:fs';
-import { chmod, cp, lstat, mkdir, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  cp,
+  lstat,
+  mkdir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { unpackTar } from 'modern-tar/fs';
 import { expect, it, onTestFinished } from 'vitest';
+import { quorate } from '../../../dev/fixtures/admin/admin-cluster.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import {
@@ -35,7 +47,7 @@ async function layOut(log = 'raft/raft.db', snapshots = 'raft/snapshots') {
     await importDirectory(from, to, () => {});
     return readdir(join(to, 'snapshots'));
   };
-  return { from, snapshot: join(from, snapshots, SNAPSHOT), convert };
+  return { from, to, snapshot: join(from, snapshots, SNAPSHOT), convert };
 }
 
 it.each([
@@ -155,4 +167,38 @@ it('refuses a named pipe in a snapshot instead of waiting for a writer', async (
   await rm(join(snapshot, 'state.bin'));
   execFileSync('mkfifo', [join(snapshot, 'state.bin')]);
   await expect(convert()).rejects.toThrow('state.bin is not a regular file');
+});
+
+/** Adds the snapshot that a Persist method leaves if it writes nothing. */
+async function addEmptySnapshot(existing: string, index: number): Promise<void> {
+  const meta = JSON.parse(await readFile(join(existing, 'meta.json'), 'utf8'));
+  const empty = {
+    ...meta,
+    ID: `2-${index}-1798363159999`,
+    Index: index,
+    Size: 0,
+    CRC: 'AAAAAAAAAAA=',
+  };
+  const path = join(dirname(existing), empty.ID);
+  await mkdir(path);
+  await writeFile(join(path, 'meta.json'), JSON.stringify(empty));
+  await writeFile(join(path, 'state.bin'), '');
+}
+
+it('refuses an empty newest snapshot unless it is allowed, and leaves no target', async () => {
+  const { from, to, snapshot } = await layOut();
+  await addEmptySnapshot(snapshot, 7);
+  const before = await readdir(dirname(to));
+  expect(await quorate('import', from, to)).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/is empty.*own database is not copied.*--allow-empty-snapshot/),
+  });
+  expect(await readdir(dirname(to))).toEqual(before);
+  expect((await quorate('import', from, to, '--allow-empty-snapshot')).code).toBe(0);
+});
+
+it('accepts an empty snapshot that precedes a complete one', async () => {
+  const { snapshot, convert } = await layOut();
+  await addEmptySnapshot(snapshot, 6);
+  expect(await convert()).toContain(SNAPSHOT);
 });

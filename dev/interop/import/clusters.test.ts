@@ -19,7 +19,7 @@ async function migrate(cluster: ProcessCluster, id: string): Promise<void> {
   cluster.replace(id, 'ts');
   const store = node.spec.args?.includes('wal') ? 'wal' : 'lmdb';
   node.spec = { ...node.spec, args: ['--store', store] };
-  await importDirectory(from, node.directory, () => {}, store);
+  await importDirectory(from, node.directory, () => {}, { store });
   await cluster.start(id);
 }
 
