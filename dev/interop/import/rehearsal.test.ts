@@ -1,0 +1,123 @@
+/** Follows "Rehearse the migration" in docs/migration/mixed-clusters.md. */
+import { cp, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { afterEach, expect, it, onTestFinished } from 'vitest';
+import {
+  defaultConfig,
+  type FSMSnapshot,
+  type Log,
+  loadOrCreateServerID,
+  silentLogger as logger,
+  newLog,
+  newRaft,
+  RaftState,
+} from '../../../index.ts';
+import { newFileSnapshotStore } from '../../../snapshot/index.ts';
+import { newLMDBStore } from '../../../store/lmdb/index.ts';
+import { newTCPTransport } from '../../../transport/index.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../fixtures/real-world.ts';
+import { readText } from '../../lint/source-tree.ts';
+import { closeClusters, startCluster } from '../../processes/cluster/steady-cluster.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
+import { State } from '../../processes/peer/state.ts';
+import { node, QUORATE } from './programs.ts';
+
+afterEach(closeClusters);
+
+const FAST = { heartbeatTimeout: 50, electionTimeout: 50, leaderLeaseTimeout: 50 };
+const PAGE = readText('docs/migration/mixed-clusters.md');
+const SECTION = /^## Rehearse the migration\n.*?^##/ms.exec(PAGE)?.[0] ?? '';
+const COMMANDS = SECTION.match(/(?<=npx --no-install quorate ).*/g) ?? [];
+
+class MangledBytes extends State {
+  override apply(log: Log): unknown {
+    const text = Buffer.from(log.data ?? []).toString('latin1');
+    return super.apply({ ...log, data: Buffer.from(text) });
+  }
+}
+
+/** Its snapshot has every key, but no values. */
+class OmittedField extends State {
+  override snapshot(): FSMSnapshot {
+    const partial = new State();
+    for (const key of Object.keys(this.dump())) {
+      partial.apply(newLog({ data: Buffer.from(JSON.stringify({ op: 'set', key, value: '' })) }));
+    }
+    return partial.snapshot();
+  }
+}
+
+/** Starts the port under the follower's ID at a new address, dumps its state, and takes a snapshot. */
+async function runPort(directory: string, fsm: State): Promise<object> {
+  const store = await newLMDBStore(join(directory, 'raft'));
+  const snapshots = await newFileSnapshotStore(directory, 2, logger);
+  const transport = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS);
+  const localID = await loadOrCreateServerID(store, 'n3');
+  const config = { ...defaultConfig(), ...FAST, localID, logger };
+  const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+  try {
+    await waitFor('the port to lead', async () => raft.state() === RaftState.Leader);
+    const dump = fsm.dump();
+    await raft.barrier();
+    await raft.snapshot();
+    return dump;
+  } finally {
+    await raft.shutdown();
+    await store.close();
+  }
+}
+
+it('passes only a correct port, and leaves the Go cluster unchanged', async () => {
+  const root = await temporaryDirectory(onTestFinished);
+  const [copy, target] = [join(root, 'go-copy'), join(root, 'rehearsal')];
+  const cluster = await startCluster(['n1', 'n2', 'n3'].map((id) => ({ id, kind: 'go' })));
+  await cluster.makeLeader('n1');
+  const write = async (key: string) => {
+    await cluster.requestLeader('apply', { cmd: { op: 'set', key, value: `é😀 ${key}` } });
+    await cluster.waitForConvergence();
+  };
+  await write('in the snapshot');
+  const { meta } = await cluster.request('n3', 'snapshot');
+  await write('in the log');
+  const { appliedIndex } = await cluster.request('n3', 'state');
+  const { data } = await cluster.request('n3', 'dump');
+  const { servers } = await cluster.request('n3', 'configuration');
+  await cluster.stop('n3');
+  await cp(cluster.node('n3').directory, copy, { recursive: true });
+  await cluster.start('n3');
+
+  /** Returns whether the port has Go's state before and after its restart. */
+  async function rehearse(Port: typeof State): Promise<boolean[]> {
+    await rm(target, { recursive: true, force: true });
+    let output = '';
+    for (const command of COMMANDS) {
+      const args = command.split(' ').map((arg) => arg.replace('/srv', root));
+      output = (await node(QUORATE, ...args)).stdout;
+    }
+    expect(output).toContain(`last entry ${appliedIndex} `);
+    const dumps = [await runPort(target, new Port()), await runPort(target, new Port())];
+    return dumps.map((dump) => isDeepStrictEqual(dump, data));
+  }
+
+  expect(await rehearse(State)).toEqual([true, true]);
+  expect(await rehearse(MangledBytes)).toEqual([false, false]);
+  expect(await rehearse(OmittedField)).toEqual([true, false]);
+
+  // Leave the files of a Persist method that writes nothing.
+  const snapshot = join(copy, 'snapshots', Object(meta).id);
+  const stored = JSON.parse(await readFile(join(snapshot, 'meta.json'), 'utf8'));
+  const empty = { ...stored, Size: 0, CRC: 'AAAAAAAAAAA=' };
+  await writeFile(join(snapshot, 'meta.json'), JSON.stringify(empty));
+  await writeFile(join(snapshot, 'state.bin'), '');
+  await expect(rehearse(State)).rejects.toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('--allow-empty-snapshot'),
+  });
+
+  await cluster.waitForConvergence();
+  for (const id of cluster.running()) {
+    expect(await cluster.request(id, 'dump')).toHaveProperty('data', data);
+    expect(await cluster.request(id, 'configuration')).toHaveProperty('servers', servers);
+  }
+});
