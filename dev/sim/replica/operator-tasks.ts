@@ -46,8 +46,17 @@ export function isEmptyVoter({ running }: Host): boolean {
   return running?.node.waitCodes.includes('ERR_EMPTY_VOTER') ?? false;
 }
 
+/** Returns the voter that the host tells the operator to restart or remove, if any. */
+export function awaitedVoter({ running }: Host): string | undefined {
+  const reason = running?.replica.status().waitingFor ?? '';
+  return /more than discover\.expect.*members remove ADDRESS (\S+)"/.exec(reason)?.[1];
+}
+
 /** Runs `quorate members remove` once. The caller must advance time. Resolves to true on success. */
-export async function removeMember(leader: Host, { id, world, random }: Host): Promise<boolean> {
+export async function removeMember(
+  leader: Host,
+  { id, world, random }: Pick<Host, 'id' | 'world' | 'random'>,
+): Promise<boolean> {
   const status = leader.raft?.status();
   const address = status?.members.find((member) => member.id === id)?.address;
   if (status === undefined || address === undefined) return false;

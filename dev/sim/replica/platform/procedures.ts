@@ -7,7 +7,7 @@ import {
 } from '../../../../testing/sim/disk/corruption.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
-import { removeLostVoter, removeMember } from '../operator-tasks.ts';
+import { awaitedVoter, removeLostVoter, removeMember } from '../operator-tasks.ts';
 import type { Operator } from './operator.ts';
 import type { Host, Manifest } from './service.ts';
 import { CALL_TIMEOUT_MS, reset } from './subcommands.ts';
@@ -87,8 +87,7 @@ async function startSuccessor(operator: Operator, lost: Host): Promise<void> {
 /** Starts a replacement with a new ID, and removes the lost voter only if the replacement asks. */
 async function rollOutSuccessor(operator: Operator, lost: Host): Promise<void> {
   const host = addSuccessor(operator, lost, operator.newID());
-  const asksForRemoval = (): boolean =>
-    host.running?.replica.status().waitingFor?.includes(`${lost.id} is not responding`) ?? false;
+  const asksForRemoval = (): boolean => awaitedVoter(host) === lost.id;
   await operator.retry(async () => {
     await operator.waitFor(`${host.id} to join`, () => isServingRequests(host) || asksForRemoval());
     if (isServingRequests(host)) return true;
