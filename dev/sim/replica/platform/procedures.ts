@@ -249,7 +249,7 @@ async function leave(operator: Operator): Promise<void> {
   const caller = operator.pickHost(operator.hosts);
   const others = operator.hosts.filter((host) => host !== caller);
   const target = operator.chance(0.6) ? operator.pickHost(others) : dead;
-  await operator.untilReady([caller]);
+  await operator.untilCaughtUp(caller);
   operator.decommissioned.add(target.id);
   monitor.mayLoseVote(target);
   await operator.call(caller, (replica) => replica.leave(target.address, CALL_TIMEOUT_MS));
