@@ -18,7 +18,11 @@ import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newTCPTransport } from '../../../transport/index.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../../fixtures/real-world.ts';
 import { readText } from '../../lint/source-tree.ts';
-import { closeClusters, startCluster } from '../../processes/cluster/steady-cluster.ts';
+import {
+  closeClusters,
+  makeCluster,
+  startCluster,
+} from '../../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { State } from '../../processes/peer/state.ts';
 import { node, QUORATE } from './programs.ts';
@@ -68,6 +72,16 @@ async function runPort(directory: string, fsm: State): Promise<object> {
   }
 }
 
+/** Starts a separate Go server on the port's snapshots, and dumps its state. */
+async function restoreInGo(directory: string): Promise<unknown> {
+  const isolated = await makeCluster([{ id: 'check', kind: 'go' }]);
+  const copy = join(isolated.node('check').directory, 'snapshots');
+  await cp(join(directory, 'snapshots'), copy, { recursive: true });
+  await isolated.start('check');
+  const { data } = await isolated.request('check', 'dump');
+  return data;
+}
+
 it('passes only a correct port, and leaves the Go cluster unchanged', async () => {
   const root = await temporaryDirectory(onTestFinished);
   const [copy, target] = [join(root, 'go-copy'), join(root, 'rehearsal')];
@@ -87,7 +101,7 @@ it('passes only a correct port, and leaves the Go cluster unchanged', async () =
   await cp(cluster.node('n3').directory, copy, { recursive: true });
   await cluster.start('n3');
 
-  /** Returns whether the port has Go's state before and after its restart. */
+  /** Returns whether each of the three dumps equals the follower's. */
   async function rehearse(Port: typeof State): Promise<boolean[]> {
     await rm(target, { recursive: true, force: true });
     let output = '';
@@ -96,13 +110,17 @@ it('passes only a correct port, and leaves the Go cluster unchanged', async () =
       output = (await node(QUORATE, ...args)).stdout;
     }
     expect(output).toContain(`last entry ${appliedIndex} `);
-    const dumps = [await runPort(target, new Port()), await runPort(target, new Port())];
+    const dumps = [
+      await runPort(target, new Port()),
+      await runPort(target, new Port()),
+      await restoreInGo(target),
+    ];
     return dumps.map((dump) => isDeepStrictEqual(dump, data));
   }
 
-  expect(await rehearse(State)).toEqual([true, true]);
-  expect(await rehearse(MangledBytes)).toEqual([false, false]);
-  expect(await rehearse(OmittedField)).toEqual([true, false]);
+  expect(await rehearse(State)).toEqual([true, true, true]);
+  expect(await rehearse(MangledBytes)).toEqual([false, false, false]);
+  expect(await rehearse(OmittedField)).toEqual([true, false, false]);
 
   // Leave the files of a Persist method that writes nothing.
   const snapshot = join(copy, 'snapshots', Object(meta).id);
