@@ -117,6 +117,13 @@ describe.each([
     expect(() => checkInGo('floats', encode(decoded))).toThrow(/expected .* got/);
   });
 
+  it('writes the numbers in parsed JSON as floats', () => {
+    const parsed = { memory: 2n ** 28n, list: [0, 0.5, true, null, 'é', { n: -3 }] };
+    checkInGo('floats', encode(guide.asJSONValue(parsed)));
+    checkInGo('floats', encode(guide.asJSONValue(guide.asJSONValue(parsed))));
+    expect(() => guide.asJSONValue([new Date()])).toThrow('JSON value');
+  });
+
   it('applies and writes a command with a type byte', () => {
     const fsm = new ItemStore();
     fsm.apply({ data: new Uint8Array(fromGo('command')), index: 1 });

@@ -125,14 +125,19 @@ function withHeader(fixCode: number, code16: number, size: number, parts: Uint8A
 /** A number that `encode` writes as a `float64` even if it is whole, for an `interface{}`. */
 export class Float64 extends Number {}
 
-/** Converts a decoded `interface{}` in which every number is a `float64`, as in data from JSON. */
+/**
+ * Converts parsed JSON, or a decoded `interface{}` that came from JSON. Numbers become Float64s, and
+ * objects become Maps.
+ */
 export function asJSONValue(v: unknown): unknown {
-  if (typeof v === 'number') return new Float64(v);
+  if (typeof v === 'number' || typeof v === 'bigint' || v instanceof Number) return new Float64(v);
+  if (typeof v !== 'object' || v === null) return v;
   if (v instanceof Uint8Array) return asString(v);
   if (Array.isArray(v)) return v.map(asJSONValue);
   if (v instanceof Map)
-    return new Map([...v].map(([key, item]) => [asString(key), asJSONValue(item)]));
-  return v;
+    return new Map([...v].map(([key, item]) => [asJSONValue(key), asJSONValue(item)]));
+  const isPlain = Object.prototype.toString.call(v) === '[object Object]';
+  return isPlain ? asJSONValue(new Map(Object.entries(v))) : expected('a JSON value');
 }
 
 /** Encodes one value. Throws if Go has no equivalent. */
