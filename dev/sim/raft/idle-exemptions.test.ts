@@ -44,6 +44,8 @@ it.each([
   const newcomer = { ...NEWCOMER, ...known };
   const refusal = new RaftError('ERR_SERVER_NOT_READY', 'Run "quorate reset DIR" on that server');
   const timeout = new RaftError('ERR_SERVER_NOT_READY', 'no response');
+  const notEmpty = new RaftError('ERR_SERVER_NOT_READY', 'expected an empty server');
+  expect(exemptionForRefusal(notEmpty, newcomer)).toBe(expected);
   expect(exemptionForRefusal(refusal, newcomer)).toBe(expected);
   expect(exemptionForRefusal(timeout, newcomer)).toBeNull();
 });

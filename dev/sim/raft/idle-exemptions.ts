@@ -39,7 +39,7 @@ interface Newcomer {
 export function exemptionForRefusal(error: Error | null, newcomer: Newcomer): Exemption | null {
   if (error === null || !hasCode(error, 'ERR_SERVER_NOT_READY')) return null;
   const { onlyOneHasClusterID, neitherHasClusterID, hasOrphanedEntries, oldClusterID } = newcomer;
-  if (error.message.includes('reset DIR')) {
+  if (/expected an empty server|reset DIR/.test(error.message)) {
     if (onlyOneHasClusterID) return 'no-cluster-id';
     if (neitherHasClusterID && hasOrphanedEntries) return 'interrupted-join';
   }
