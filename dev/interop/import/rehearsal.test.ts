@@ -52,7 +52,10 @@ class OmittedField extends State {
   }
 }
 
-/** Starts the port under the follower's ID at a new address, dumps its state, and takes a snapshot. */
+/**
+ * Starts the port under the follower's ID at a new address, and dumps its state. Then takes a
+ * snapshot, and deletes the older ones.
+ */
 async function runPort(directory: string, fsm: State): Promise<object> {
   const store = await newLMDBStore(join(directory, 'raft'));
   const snapshots = await newFileSnapshotStore(directory, 2, logger);
@@ -65,6 +68,8 @@ async function runPort(directory: string, fsm: State): Promise<object> {
     const dump = fsm.dump();
     await raft.barrier();
     await raft.snapshot();
+    const [, ...older] = await snapshots.list();
+    for (const { id } of older) await rm(join(directory, 'snapshots', id), { recursive: true });
     return dump;
   } finally {
     await raft.shutdown();
