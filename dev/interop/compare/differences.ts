@@ -16,6 +16,7 @@ function loseQuorum(op: 'removeServer' | 'demoteVoter', serversInGo: string): Sc
     async run(s) {
       await s.cluster(['a', 'b', 'c']);
       await s.must('c', 'shutdown');
+      await s.holdBackInGo('b');
       const change = await s.call('a', op, { server: 'b' });
       return { change, servers: (await s.view('a')).servers };
     },

@@ -267,6 +267,7 @@ export const PARITY_SCRIPTS = {
     async run(s) {
       await s.cluster(['a', 'b', 'c']);
       await s.must('c', 'shutdown');
+      await s.holdBackInGo('b');
       const remove = await s.call('a', 'removeServer', { server: 'b', unchecked: true });
       return { remove, servers: (await s.view('a')).servers };
     },

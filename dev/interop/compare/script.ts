@@ -92,6 +92,15 @@ export class Session {
     return `the node stopped, and raft.fatal reports: ${cause ?? view.fatal}`;
   }
 
+  /**
+   * Keeps a Go follower from acknowledging a membership change that must not commit. Go starts to
+   * replicate the entry before it switches quorums, so a quick response can commit it under the old
+   * quorum.
+   */
+  async holdBackInGo(node: string): Promise<void> {
+    if (this.driver.implementation === 'go') await this.call(node, 'block', { name: 'log' });
+  }
+
   /** Makes the node the leader, and waits until it has applied its whole log. */
   async elect(node: string): Promise<void> {
     await this.call(node, 'campaign');
