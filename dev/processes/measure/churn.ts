@@ -1,4 +1,5 @@
 /** The part of the endurance test in which members, diskless workers and jobs come and go. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { PrometheusExporter, PrometheusSerializer } from '@opentelemetry/exporter-prometheus';
 import { MeterProvider } from '@opentelemetry/sdk-metrics';
 import { replicatedMap, startReplica } from '../../../addons/replica/index.ts';
@@ -58,6 +59,10 @@ export async function startChurn() {
   }
 
   async function sample(): Promise<Record<string, number>> {
+    // The number of remembered jobs depends on the machine's speed, so let them expire. That takes
+    // effect only when the next job is recorded.
+    await sleep(2 * RETENTION_MS);
+    await round();
     await leader.raft?.snapshot();
     const [snapshot] = await parts.store.snapshots.list();
     const { resourceMetrics } = await reader.collect();
