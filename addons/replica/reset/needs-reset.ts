@@ -1,6 +1,7 @@
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { QUORATE } from '../../../internal/text.ts';
-import { hasCause } from '../../../raft/internal.ts';
+import { isError } from '../../../internal/type-guards.ts';
+import { hasCause, hasCode } from '../../../raft/internal.ts';
 
 const RESET_CODES: readonly RaftErrorCode[] = [
   'ERR_STORE_CORRUPT',
@@ -18,7 +19,10 @@ const RESET_CODES: readonly RaftErrorCode[] = [
  * @experimental
  */
 export function needsReset(error: unknown): boolean {
-  return hasCause(error, RESET_CODES);
+  const cause = isError(error) ? error.cause : undefined;
+  // Startup reports the entries of a snapshot that the state machine rejected as missing.
+  const isUnrestorable = hasCode(error, 'ERR_STATE_CORRUPT') && hasCode(cause, 'ERR_FSM_RESTORE');
+  return hasCause(isUnrestorable ? cause : error, RESET_CODES);
 }
 
 /** Appends reset instructions to a startup error caused by corrupt data. */

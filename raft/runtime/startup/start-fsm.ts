@@ -1,20 +1,27 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { wrapError } from '../../errors.ts';
+import { hasCode, wrapError } from '../../errors.ts';
 import { reasonOf } from '../../failure.ts';
 import { newestSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import { RESTORING, readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
 import { type RestoreSources, restoreNewestSnapshot } from '../snapshot/restore-fsm.ts';
 
+/** The result of {@link startFsm}. */
+interface StartedFsm {
+  /** The snapshot that the FSM has, and all older ones. */
+  readonly snapshots: readonly SnapshotMeta[];
+  /** The failure of `FSM.restore` on a newer snapshot that the store could open. */
+  readonly restoreError?: Error | undefined;
+}
+
 /**
- * Restores the FSM from the newest readable snapshot at startup. Returns that snapshot and all
- * older ones.
+ * Restores the FSM from the newest readable snapshot at startup.
  *
  * @param keepsOwnState if true, the FSM is restored only if the last run stopped during a restore
  */
 export async function startFsm(
   sources: RestoreSources & { readonly stable: StableStore },
   keepsOwnState: boolean,
-): Promise<readonly SnapshotMeta[]> {
+): Promise<StartedFsm> {
   const { snaps, stable } = sources;
   let mark = await readRecord(stable, RESTORING);
   if (mark === 'storing') {
@@ -23,7 +30,7 @@ export async function startFsm(
     await writeRecord(stable, RESTORING, mark);
   }
   const wasRestoring = mark !== 'none';
-  if (keepsOwnState && !wasRestoring) return snaps.list();
+  if (keepsOwnState && !wasRestoring) return { snapshots: await snaps.list() };
   const failures: Error[] = [];
   const snapshots = await restoreNewestSnapshot(sources, (error) => failures.push(error));
   const [cause] = failures;
@@ -44,5 +51,5 @@ export async function startFsm(
     );
   }
   if (wasRestoring) await writeRecord(stable, RESTORING, 'none');
-  return snapshots;
+  return { snapshots, restoreError: failures.find((error) => hasCode(error, 'ERR_FSM_RESTORE')) };
 }
