@@ -13,6 +13,7 @@ import {
 } from '../../store/internal.ts';
 import { procedure } from '../admin/diagnosis/advice.ts';
 import { findMaps } from '../admin/reset/reset-directory.ts';
+import { RUNBOOKS } from '../admin/runbooks.ts';
 import type { DataPaths } from '../admin/stored/data-paths.ts';
 import { listSnapshots } from '../admin/stored/read-snapshots.ts';
 import { readFailure } from './read-failure.ts';
@@ -40,22 +41,31 @@ function isExplainedBySnapshots(code: string, { loss, hasSnapshot }: SnapshotSta
   return code === 'ERR_STARTUP' && !hasSnapshot;
 }
 
-async function checkLastRun(directory: string, fault: SnapshotState | null): Promise<void> {
+async function checkLastRun(
+  directory: string,
+  fault: SnapshotState | null,
+  isCopy: boolean,
+): Promise<void> {
   const failure = await readFailure(directory);
   if (failure === null || !DATA_FAILURES.has(failure.code)) return;
   if (fault !== null && isExplainedBySnapshots(failure.code, fault)) return;
-  throw refusal(
-    `the last run could not use this server's data: ${failure.detail} (${failure.code})`,
-    [
-      procedure('do not reset the last copy of the data. If you can fix the cause', [
-        'fix it',
-        'start the server once',
-        'stop the server',
-        'run recover again',
-      ]),
-      `otherwise, ${ALTERNATIVES}`,
-    ],
-  );
+  const reason = `the last run could not use this server's data: ${failure.detail} (${failure.code})`;
+  if (failure.detail.includes('failed to restore snapshot')) {
+    // A copy is where a fix for `restore` is tested.
+    if (isCopy) return;
+    throw refusal(reason, `keep this data, and follow ${RUNBOOKS.unrestorableSnapshot}`);
+  }
+  // Until it is recovered, a copy has a member's identity and must not be started.
+  if (isCopy) throw refusal(reason, ALTERNATIVES);
+  throw refusal(reason, [
+    procedure('do not reset the last copy of the data. If you can fix the cause', [
+      'fix it',
+      'start the server once',
+      'stop the server',
+      'run recover again',
+    ]),
+    `otherwise, ${ALTERNATIVES}`,
+  ]);
 }
 
 async function checkDatabases(directory: string, stable: StableStore): Promise<void> {
@@ -96,8 +106,9 @@ export async function checkStartup(
   { snapshots }: DataPaths,
   stable: StableStore,
   fault: SnapshotState | null,
+  isCopy: boolean,
 ): Promise<void> {
   await checkDatabases(directory, stable);
-  await checkLastRun(directory, fault);
+  await checkLastRun(directory, fault, isCopy);
   if (snapshots !== null) await checkSnapshotSpace(snapshots);
 }

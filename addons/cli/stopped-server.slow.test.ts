@@ -14,6 +14,7 @@ import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-sna
 import { recordStartupFailure } from '../../store/failure-file.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
+import { needsReset } from '../replica/index.ts';
 
 const CLUSTER_ID = 'ab'.repeat(16);
 let directory = '';
@@ -58,6 +59,8 @@ it('rejects a recovery after an interrupted recoverCluster()', async () => {
 it('rejects a recovery if the last startup rejected the database', async () => {
   await recordStartupFailure(path, new RaftError('ERR_STATE_CORRUPT', 'the database is empty'));
   await expectRecoveryRejected(/the database is empty.*start the server once/s);
+  const { code, err } = await quorate('recover', directory, '--copy');
+  expect([code, err]).toEqual([1, expect.not.stringContaining('start the server')]);
 });
 
 it('rejects a recovery with a corrupt durableMap', async () => {
@@ -100,20 +103,43 @@ it('reports the bounds of a corrupt log as null', async () => {
   expect([code, JSON.parse(out)]).toMatchObject([1, { firstIndex: null, lastIndex: null }]);
 });
 
-it('advises fixing restore() before a reset if only the newest snapshot is unrestorable', async () => {
+/** Starts a node whose FSM cannot parse the newest snapshot, and returns the startup error. */
+async function failToRestore(hasOlderSnapshot: boolean): Promise<unknown> {
   const store = await newWALStore({ path });
   const snapshots = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
   const [, transport] = newInmemTransport('a');
-  const members = new Configuration([{ id: 'a', address: 'a' }]);
-  const older = await snapshots.create(1, 1, 1, members, 1, transport);
-  await older.write(Buffer.from('[]'));
-  await older.close();
+  if (hasOlderSnapshot) {
+    const members = new Configuration([{ id: 'a', address: 'a' }]);
+    const older = await snapshots.create(1, 1, 1, members, 1, transport);
+    await older.write(Buffer.from('[]'));
+    await older.close();
+  }
   await store.deleteRange(1, 2);
   const config = { ...defaultConfig(), localID: 'a', logger: silentLogger };
   const starting = newRaft(config, new ListFSM(), store, store, snapshots, transport);
-  await expect(starting).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
+  const error = await starting.catch((thrown: unknown) => thrown);
   await store.close();
+  return error;
+}
+
+it('advises fixing restore() before a reset if only the newest snapshot is unrestorable', async () => {
+  const error = await failToRestore(true);
+  expect(error).toMatchObject({
+    code: 'ERR_STATE_CORRUPT',
+    message: expect.stringMatching(/are missing: the state machine failed.*cannot-be-restored$/),
+  });
+  expect(needsReset(error)).toBe(false);
 
   const { out } = await quorate('status', directory);
-  expect(out.match(/#[\w-]+/g)).toEqual(['#a-snapshot-cannot-be-restored', '#reset-a-server']);
+  const runbooks = new Set(out.match(/#[\w-]+/g));
+  expect([...runbooks]).toEqual(['#a-snapshot-cannot-be-restored', '#reset-a-server']);
+});
+
+it.for([
+  ['every snapshot', false],
+  ['the newest snapshot', true],
+] as const)('recovers only a copy after restore() rejected %s', async ([, hasOlderSnapshot]) => {
+  await failToRestore(hasOlderSnapshot);
+  await expectRecoveryRejected(/keep this data.*#a-snapshot-cannot-be-restored/s);
+  expect(await quorate('recover', directory, '--copy')).toMatchObject({ code: 0 });
 });
