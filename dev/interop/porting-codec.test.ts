@@ -1,8 +1,9 @@
-/** Runs the go-msgpack codec and the encoding page's code against the samples in dev/interop/go/codec. */
+/** Runs the example codecs and the encoding page's code against the samples in dev/interop/go/codec. */
 import { execFileSync } from 'node:child_process';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { runInNewContext } from 'node:vm';
 import { transformSync } from 'esbuild';
 import { afterAll, describe, expect, it } from 'vitest';
 import { encodingExample } from '../documentation/go-encoding.ts';
@@ -167,7 +168,7 @@ it('throws instead of altering a value', async () => {
 });
 
 describe('with encoding/json', async () => {
-  const code = encodingExample('parseGoJSON');
+  const { code } = transformSync(readText('examples/go-json/codec.ts'), { loader: 'ts' });
   const { parseGoJSON, stringifyGoJSON } = await importCode('json.mjs', code);
   const go = (action: string, sample: string, input = '') =>
     execFileSync(GO_CODEC, [action, 'json', sample], { input, encoding: 'utf8' });
@@ -185,6 +186,15 @@ describe('with encoding/json', async () => {
       Nil: null,
     });
     for (const value of [read, converted]) go('check', 'json', stringifyGoJSON(value));
+  });
+
+  it('writes a new time as Go does', () => {
+    const page = readText('docs/migration/go-encoding.md');
+    const [, expression] = /For a new time, write `(.+?)`/.exec(page) ?? [];
+    const times = [0, 1, 10, 100, 120, 123, 10_000, 10_100].map((ms) =>
+      runInNewContext(String(expression), { date: new Date(ms) }),
+    );
+    expect(JSON.parse(go('echo', 'times', JSON.stringify(times)))).toEqual(times);
   });
 
   it('replaces the same surrogates as Go, in both keys and values', () => {

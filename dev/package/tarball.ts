@@ -81,7 +81,11 @@ export function fileListProblems(files: readonly string[], targets: Iterable<str
 /** Reports any difference between a tarball's example code and the files that users copy. */
 export async function exampleProblems(files: readonly string[]): Promise<string[]> {
   const { metafile } = await build({
-    entryPoints: ['examples/raft-kv/server.ts', 'examples/go-msgpack/codec.ts'],
+    entryPoints: [
+      'examples/raft-kv/server.ts',
+      'examples/go-json/codec.ts',
+      'examples/go-msgpack/codec.ts',
+    ],
     outdir: 'unused',
     bundle: true,
     packages: 'external',

@@ -143,15 +143,15 @@ export const sinkStreams = new WeakMap<SnapshotSink, { readonly writableFinished
  *
  * @example
  * ```ts
- * import { json } from 'node:stream/consumers';
+ * import { text } from 'node:stream/consumers';
  * import type { RestoreReader } from 'quorate';
  *
  * class Settings {
- *   values: unknown = {};
+ *   values = new Map<string, string>();
  *   appliedIndex = 0;
  *
  *   async restore(reader: RestoreReader): Promise<void> {
- *     this.values = await json(reader);
+ *     this.values = new Map(JSON.parse(await text(reader)));
  *     this.appliedIndex = reader.meta?.index ?? 0;
  *   }
  * }

@@ -72,6 +72,7 @@ var samples = map[string][]any{
 	"snapshot": {Header{1 << 40}, setItem, item, setItem, Item{}, setItem, Item{Key: "\xfe", Value: []byte{0}}},
 	"floats":   {map[string]any{"memory": float64(1 << 28), "list": []any{0.0, 0.5, true, nil, "é", map[string]any{"n": -3.0}}}},
 	"strings":  {[]map[string]string{}},
+	"times":    {[]time.Time{}},
 	"json": {JSONValues{
 		Ints:    []int64{0, -1, 1<<53 - 1, 1<<53 + 1, math.MinInt64, math.MaxInt64},
 		Flags:   math.MaxUint64,

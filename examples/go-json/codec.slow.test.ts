@@ -1,14 +1,38 @@
-/** The encoding page's JSON functions. `dev/interop/porting-codec.test.ts` compares them with Go. */
+/** `dev/interop/porting-codec.test.ts` compares the codec with Go. */
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { transformSync } from 'esbuild';
 import { expect, it } from 'vitest';
-import { encodingExample } from './go-encoding.ts';
+import { parseGoJSON, stringifyGoJSON } from './codec.ts';
 
-/** Runs `program` after the page's code in a 128 MB heap, and returns its output. */
+const { code } = transformSync(readFileSync('examples/go-json/codec.ts', 'utf8'), { loader: 'ts' });
+
+/** Runs `program` after the codec in a 128 MB heap, and returns its output. */
 function run(program: string): string {
-  const input = `${encodingExample('parseGoJSON')}\n${program}`;
+  const input = `${code}\n${program}`;
   const args = ['--expose-gc', '--max-old-space-size=128', '--input-type=module'];
   return execFileSync(process.execPath, args, { input, encoding: 'utf8', stdio: 'pipe' }).trim();
 }
+
+// JSON.parse fails this test on Node.js 24 and 26, but not on 20 (nodejs/node#63785).
+it('reads an escaped key after a key that matches the start of its source text', () => {
+  const earlier = parseGoJSON(String.raw`{"Owner":"a","R\\u":1}`);
+  const later = parseGoJSON(String.raw`{"Owner":"b","R\u0026D":2}`);
+  expect([earlier, later]).toEqual([
+    { Owner: 'a', 'R\\u': 1 },
+    { Owner: 'b', 'R&D': 2 },
+  ]);
+});
+
+it.each([
+  [String.raw`{"b":1,"\u0026":2,"a":3}`, '{"b":1,"&":2,"a":3}'],
+  [String.raw`{"a":1,"b":2,"\u0061":3}`, '{"a":3,"b":2}'],
+  [String.raw`{"a":1,"\u0061":2,"a":3}`, '{"a":3}'],
+  [String.raw`{"\u005f_proto__":{"a":1}}`, '{"__proto__":{"a":1}}'],
+  [String.raw`{ "\u0026" : [ ":", "\u0026", ": ]" ] }`, '{"&":[":","&",": ]"]}'],
+])('reads %s as %s', (json, expected) => {
+  expect(JSON.stringify(parseGoJSON(json))).toBe(expected);
+});
 
 it('keeps 5 MB of strings in about 5 MB of heap, without the rest of their commands', () => {
   const heapBytes = run(`
@@ -53,11 +77,16 @@ it('parses the deepest nesting that Go accepts', () => {
 });
 
 it.each(['{12345678901234567890:1}', '"\\ud8zz"'])('rejects the invalid JSON %s', (json) => {
-  expect(() => run(`parseGoJSON(${JSON.stringify(json)})`)).toThrow('SyntaxError');
+  expect(() => parseGoJSON(json)).toThrow(SyntaxError);
 });
 
 it('writes a Map as an object, and rejects NaN', () => {
-  const output = run(`console.log(stringifyGoJSON(new Map([['__proto__', 1n], [2n, 3]])))`);
+  const output = stringifyGoJSON(
+    new Map<unknown, unknown>([
+      ['__proto__', 1n],
+      [2n, 3],
+    ]),
+  );
   expect(output).toBe('{"2":3,"__proto__":1}');
-  expect(() => run('stringifyGoJSON([NaN])')).toThrow('unsupported value: NaN');
+  expect(() => stringifyGoJSON([Number.NaN])).toThrow('unsupported value: NaN');
 });
