@@ -60,6 +60,24 @@ describe('fuzzStateMachine with a correct FSM', () => {
       20,
     ));
 
+  it('passes when restore() awaits a timer, and calls no other method meanwhile', () => {
+    class SlowRestore extends MockFSM {
+      #isRestoring = false;
+      override snapshot() {
+        expect(this.#isRestoring).toBe(false);
+        return super.snapshot();
+      }
+      override async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+        this.#isRestoring = true;
+        await new Promise((resume) => setTimeout(resume, 300));
+        await super.restore(reader);
+        this.#isRestoring = false;
+      }
+    }
+    const fsm = () => new SlowRestore();
+    return fuzzStateMachine({ runs: 5, faults: [], fsm, command: () => utf8(command().key) });
+  });
+
   it('passes with byte commands', () =>
     fuzzStateMachine({ runs: 20, fsm: () => new MockFSM(), command: () => utf8(command().key) }));
 
@@ -159,6 +177,21 @@ describe('fuzzStateMachine with a faulty FSM', () => {
     ],
   ])('%s', async (_title, fsm, expected) => {
     expect(await failureOf(fuzz(fsm, 100))).toMatch(expected);
+  });
+
+  it('detects a restore() that keeps the old state, without any fault', async () => {
+    const fsm = () => {
+      const entries: Entries = new Map();
+      return typedFSM({
+        apply: (command: Command, log) => set(entries, command, log),
+        snapshot: () => [...entries],
+        async restore(items: AsyncIterable<[string, unknown]>) {
+          for await (const [key, value] of items) entries.set(key, value);
+        },
+      });
+    };
+    const run = fuzzStateMachine({ runs: 1, nodes: 1, faults: [], fsm, command });
+    expect(await failureOf(run)).toMatch(/restore\(\) must discard the old state.* 1 command /s);
   });
 
   it('detects a restore() that depends on chunk boundaries', async () => {

@@ -143,6 +143,7 @@ class Scenario<F extends FSM> {
         cluster.propose(bytes);
       }
       await cluster.settle();
+      await cluster.checkRestoreReplaces();
       return null;
     } catch (error) {
       const { violation, trace, nowMs: atMs, faultNumbers: faults } = cluster;
@@ -225,9 +226,9 @@ async function shrinkRun<F extends FSM>(scenario: Scenario<F>, first: Failure): 
  * clusters with seeded random commands and faults.
  *
  * After every entry (or batch, with `applyBatch`), all servers must be in the same state, and
- * snapshots must capture that state in full. `Date`, `performance.now`, `Math.random`,
- * `crypto.randomUUID` and timers are simulated while your code runs. Works with any test runner. No
- * Go equivalent.
+ * snapshots must capture that state in full. `restore` must replace any state that it finds.
+ * `Date`, `performance.now`, `Math.random`, `crypto.randomUUID` and timers are simulated while your
+ * code runs. Works with any test runner. No Go equivalent.
  *
  * @experimental
  * @throws RaftError `ERR_SIMULATION` on the first failing run. The message describes the failure,

@@ -25,7 +25,7 @@ import { UserMachines } from './user-fsm/user-machines.ts';
 import { leavePlatform } from './world/platform.ts';
 import { drawProfile } from './world/profile.ts';
 import { newRaftCluster } from './world/raft-program.ts';
-import { Scheduler, type SimProcess } from './world/scheduler.ts';
+import { Scheduler, SimProcess } from './world/scheduler.ts';
 import type { SimNode } from './world/sim-node.ts';
 import type { SupervisedCluster } from './world/supervised-cluster.ts';
 import type { Trace } from './world/trace.ts';
@@ -282,6 +282,30 @@ export class SimulatedCluster<F extends FSM> {
     }
     this.#machines.compare(states);
     await this.run(0);
+  }
+
+  /**
+   * @internal Checks that `restore` discards the old state, which the faults rarely test. Call it
+   * after `settle`. It shuts the nodes down, and starts one server's state machine again.
+   */
+  async checkRestoreReplaces(): Promise<void> {
+    const id = await this.leader();
+    const raft = this.raft(id);
+    const meta = { index: raft?.lastIndex() ?? 0, term: raft?.currentTerm() ?? 0 };
+    await this.until(this.#cluster.shutDown());
+    const process = new SimProcess(this.#scheduler, id);
+    let isDone = false;
+    const restore = async (): Promise<void> => {
+      await this.#machines.restoreLastThenInitial(id, process, meta);
+      isDone = true;
+    };
+    // An FSM exception is recorded as a violation, which ends the wait.
+    process.deliver(0, () => void restore().catch(() => {}));
+    try {
+      await this.until(() => isDone);
+    } finally {
+      process.kill();
+    }
   }
 
   /** Shuts down every node. Afterward, methods that advance time reject with `ERR_SIMULATION`. */

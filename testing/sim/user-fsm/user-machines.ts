@@ -2,6 +2,7 @@ import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { FSM } from '../../../raft/ports/fsm.ts';
+import type { RestoreReader } from '../../../raft/ports/snapshot.ts';
 import { checkStateMachine } from '../check-options.ts';
 import { enterPlatform, type SimPlatform } from '../world/platform.ts';
 import type { SimProcess } from '../world/scheduler.ts';
@@ -43,7 +44,7 @@ export class UserMachines<F extends FSM> {
   }
 
   /** Creates the state machine for a starting process. */
-  start(id: ServerID, process: SimProcess): FSM {
+  start(id: ServerID, process: SimProcess): WatchedFSM {
     const platform = this.#newPlatform(process);
     enterPlatform(platform);
     const fsm = this.#make(id);
@@ -85,6 +86,23 @@ export class UserMachines<F extends FSM> {
     for (const other of others) {
       if (first !== undefined) this.#comparison.compare(first, other, () => 'all entries');
     }
+  }
+
+  /**
+   * Starts a new state machine for a stopped server, and restores the server's last state. Then
+   * restores the initial state over it, as `raft.restore()` would with a backup of a new cluster.
+   */
+  async restoreLastThenInitial(
+    id: ServerID,
+    process: SimProcess,
+    { index, term }: NonNullable<RestoreReader['meta']>,
+  ): Promise<void> {
+    const last = this.#machines.get(id)?.watched.lastState ?? null;
+    if (last === null) return;
+    const watched = this.start(id, process);
+    const initial = await watched.currentState();
+    await watched.restoreBytes(last, { index, term });
+    await watched.restoreBytes(initial.bytes, { index: index + 1, term });
   }
 
   /** Advances the clocks of these processes and of any started later. */

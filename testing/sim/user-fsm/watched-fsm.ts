@@ -151,6 +151,11 @@ export class WatchedFSM implements FSM {
     return this.#running === null ? null : `${this.#running()} on ${this.#id}`;
   }
 
+  /** The last captured state; `null` before the first capture. */
+  get lastState(): Uint8Array | null {
+    return this.#state;
+  }
+
   apply(log: Log): Promise<unknown> {
     return this.#applyAndCheck('apply()', [log], () => this.#fsm.apply(log));
   }
@@ -186,12 +191,16 @@ export class WatchedFSM implements FSM {
   }
 
   async restore(reader: RestoreReader): Promise<void> {
-    const bytes = await allBytes(reader);
+    await this.restoreBytes(await allBytes(reader), reader.meta);
+  }
+
+  /** Restores a snapshot, and checks that the resulting state equals it. */
+  async restoreBytes(bytes: Uint8Array, meta: RestoreReader['meta']): Promise<void> {
     await this.#checkUnchanged();
     const stream = inChunks(bytes, this.#platform.random);
     await this.#call(
       () => 'restore()',
-      () => this.#fsm.restore(Object.assign(stream, { meta: reader.meta })),
+      () => this.#fsm.restore(Object.assign(stream, { meta })),
     );
     const index = this.#comparison.lastIndexOf(bytes);
     const from = index === 0 ? 'a snapshot' : `the snapshot of entry ${index}`;
@@ -205,6 +214,7 @@ export class WatchedFSM implements FSM {
     this.#comparison.report(
       `${this.#id} restored ${from}, but its state differs from the snapshot`,
       firstDifference(bytes, state, 'in the snapshot', 'after restore()'),
+      'restore() must discard the old state, and load the whole snapshot in its original order.',
     );
   }
 
