@@ -77,13 +77,17 @@ async function runPort(directory: string, fsm: State): Promise<object> {
   }
 }
 
-/** Starts a separate Go server on the port's snapshots, and dumps its state. */
+/**
+ * Starts a separate Go server on the port's snapshots, under the port's ID, and dumps its state.
+ * Checks that it then accepts writes, which the comparison of client requests needs.
+ */
 async function restoreInGo(directory: string): Promise<unknown> {
-  const isolated = await makeCluster([{ id: 'check', kind: 'go' }]);
-  const copy = join(isolated.node('check').directory, 'snapshots');
+  const isolated = await makeCluster([{ id: 'n3', kind: 'go' }]);
+  const copy = join(isolated.node('n3').directory, 'snapshots');
   await cp(join(directory, 'snapshots'), copy, { recursive: true });
-  await isolated.start('check');
-  const { data } = await isolated.request('check', 'dump');
+  await isolated.start('n3');
+  const { data } = await isolated.request('n3', 'dump');
+  await isolated.requestLeader('apply', { cmd: { op: 'set', key: 'only in the copy', value: '' } });
   return data;
 }
 
