@@ -78,6 +78,25 @@ describe('fuzzStateMachine with a correct FSM', () => {
     return fuzzStateMachine({ runs: 5, faults: [], fsm, command: () => utf8(command().key) });
   });
 
+  it('passes when restore() takes the applied index from reader.meta', () => {
+    const fsm = (): FSM => {
+      let appliedIndex = 0;
+      return {
+        apply: ({ index }) => {
+          appliedIndex = index;
+        },
+        snapshot: () => {
+          const bytes = utf8(String(appliedIndex));
+          return { persist: (sink) => sink.write(bytes), release() {} };
+        },
+        restore: ({ meta }) => {
+          appliedIndex = meta?.index ?? 0;
+        },
+      };
+    };
+    return fuzzStateMachine({ runs: 2, seed: 1, faults: [], fsm, command: () => utf8('x') });
+  });
+
   it('passes with byte commands', () =>
     fuzzStateMachine({ runs: 20, fsm: () => new MockFSM(), command: () => utf8(command().key) }));
 

@@ -1,3 +1,4 @@
+import { bytesEqual } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
@@ -6,6 +7,7 @@ import type { RestoreReader } from '../../../raft/ports/snapshot.ts';
 import { checkStateMachine } from '../check-options.ts';
 import { enterPlatform, type SimPlatform } from '../world/platform.ts';
 import type { SimProcess } from '../world/scheduler.ts';
+import { firstDifference } from './first-difference.ts';
 import { type MachineState, StateComparison } from './state-comparison.ts';
 import { WatchedFSM } from './watched-fsm.ts';
 
@@ -89,8 +91,9 @@ export class UserMachines<F extends FSM> {
   }
 
   /**
-   * Starts a new state machine for a stopped server, and restores the server's last state. Then
-   * restores the initial state over it, as `raft.restore()` would with a backup of a new cluster.
+   * Restores the initial state over a stopped server's last state, as `raft.restore()` would with a
+   * backup of a new cluster. The result must be the same as in a new state machine. It may differ
+   * from the snapshot, because `restore` can keep the index from `reader.meta`.
    */
   async restoreLastThenInitial(
     id: ServerID,
@@ -99,10 +102,19 @@ export class UserMachines<F extends FSM> {
   ): Promise<void> {
     const last = this.#machines.get(id)?.watched.lastState ?? null;
     if (last === null) return;
-    const watched = this.start(id, process);
-    const initial = await watched.currentState();
-    await watched.restoreBytes(last, { index, term });
-    await watched.restoreBytes(initial.bytes, { index: index + 1, term });
+    const meta = { index: index + 1, term };
+    const fresh = this.start(id, process);
+    const initial = await fresh.currentState();
+    const expected = await fresh.load(initial.bytes, meta);
+    const used = this.start(id, process);
+    await used.load(last, { index, term });
+    const actual = await used.load(initial.bytes, meta);
+    if (bytesEqual(actual, expected)) return;
+    this.#comparison.report(
+      `${id} restored a snapshot of the initial state, but kept a part of its old state`,
+      firstDifference(expected, actual, 'in a new state machine', 'after restore()'),
+      'restore() must discard the old state.',
+    );
   }
 
   /** Advances the clocks of these processes and of any started later. */

@@ -191,11 +191,17 @@ export class WatchedFSM implements FSM {
   }
 
   async restore(reader: RestoreReader): Promise<void> {
-    await this.restoreBytes(await allBytes(reader), reader.meta);
+    const bytes = await allBytes(reader);
+    const state = await this.load(bytes, reader.meta);
+    if (bytesEqual(state, bytes)) return;
+    this.#comparison.report(
+      `${this.#id} ${this.#last()}, but its state differs from the snapshot`,
+      firstDifference(bytes, state, 'in the snapshot', 'after restore()'),
+    );
   }
 
-  /** Restores a snapshot, and checks that the resulting state equals it. */
-  async restoreBytes(bytes: Uint8Array, meta: RestoreReader['meta']): Promise<void> {
+  /** Restores a snapshot, and returns the resulting state. */
+  async load(bytes: Uint8Array, meta: RestoreReader['meta']): Promise<Uint8Array> {
     await this.#checkUnchanged();
     const stream = inChunks(bytes, this.#platform.random);
     await this.#call(
@@ -209,13 +215,7 @@ export class WatchedFSM implements FSM {
     this.#past =
       `got its state from ${from}. All state that apply() reads must be in snapshots, and ` +
       'restore() must preserve its order.';
-    const state = await this.#captureState();
-    if (bytesEqual(state, bytes)) return;
-    this.#comparison.report(
-      `${this.#id} restored ${from}, but its state differs from the snapshot`,
-      firstDifference(bytes, state, 'in the snapshot', 'after restore()'),
-      'restore() must discard the old state, and load the whole snapshot in its original order.',
-    );
+    return await this.#captureState();
   }
 
   /** Captures the current state. */
