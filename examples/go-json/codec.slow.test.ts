@@ -24,6 +24,10 @@ it('reads an escaped key after a key that matches the start of its source text',
   ]);
 });
 
+it('rejects bytes even if JSON.parse would accept them', () => {
+  expect(() => Reflect.apply(parseGoJSON, null, [Buffer.from('{}')])).toThrow('expected a string');
+});
+
 it.each([
   [String.raw`{"b":1,"\u0026":2,"a":3}`, '{"b":1,"&":2,"a":3}'],
   [String.raw`{"a":1,"b":2,"\u0061":3}`, '{"a":3,"b":2}'],

@@ -20,6 +20,7 @@ const INTEGER = /^-?\d+$/;
  * `JSON.parse` can return the wrong key if the key contains an escape (nodejs/node#63785).
  */
 export function parseGoJSON(json: string): unknown {
+  if (typeof json !== 'string') throw new TypeError('expected a string: decode the bytes first');
   // This also checks the syntax, so the code below can assume valid JSON.
   const parsed: unknown = JSON.parse(json);
   if (!ESCAPE_OR_LONG_NUMBER.test(json)) return parsed;
@@ -42,7 +43,7 @@ export function parseGoJSON(json: string): unknown {
   return items[0];
 }
 
-/** Like `JSON.stringify`, but writes bigints and Maps, and rejects NaN and infinities as Go does. */
+/** Like `JSON.stringify`, but writes bigints and Maps, and rejects NaN and infinities like Go. */
 export function stringifyGoJSON(value: unknown): string {
   return JSON.stringify(value, toJSONValue)
     .replace(ESCAPED_BACKSLASH_OR_SURROGATE, (_, backslash?: string) => backslash ?? '\\ufffd')
