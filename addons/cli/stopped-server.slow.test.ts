@@ -126,7 +126,7 @@ it('advises fixing restore() before a reset if only the newest snapshot is unres
   const error = await failToRestore(true);
   expect(error).toMatchObject({
     code: 'ERR_STATE_CORRUPT',
-    message: expect.stringMatching(/are missing: the state machine failed.*cannot-be-restored$/),
+    message: expect.stringMatching(/^failed to restore.*missing\. Keep.*cannot-be-restored$/s),
   });
   expect(needsReset(error)).toBe(false);
 
