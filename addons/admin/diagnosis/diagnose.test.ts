@@ -16,10 +16,11 @@ import {
 } from '../../../dev/documentation/status-fixtures.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { reasonOf } from '../../../raft/failure.ts';
-import type { RejectedPeer } from '../../../raft/node-status.ts';
+import type { NodeStatus, RejectedPeer } from '../../../raft/node-status.ts';
 import { adviceText } from './advice.ts';
 import { diagnoseCluster } from './diagnose.ts';
 import type { Finding } from './diagnosis-types.ts';
+import type { HealthCheck } from './health-check.ts';
 import { summaryOf } from './summary.ts';
 
 const GO = { kind: 'raft', id: '', term: 4, lastIndex: LAST } as const;
@@ -503,4 +504,26 @@ it('points to the certificates, not the network, if the leader fails a TLS hands
   const advice = adviceOf({ a: lost('dial tcp 10.0.0.3:7400: certificate revoked (CN=c)') });
   expect(advice).toMatch(/^check the certificates, CAs and CRLs/);
   expect(adviceOf({ a: lost('i/o timeout') })).not.toContain('certificates');
+});
+
+it.each<[string, Partial<NodeStatus>, Partial<HealthCheck>, RegExp]>([
+  ['has yet to learn the commit index', { commitIndex: 0 }, { replayIndex: 9000 }, /^wait/],
+  ['has just begun its replay', { applyMs: 5 }, { replayIndex: 9000 }, /^wait/],
+  [
+    'is near the end of a long replay',
+    { fsmIndex: 8990, applyMs: 5, applyLagMs: 30_000 },
+    { replayIndex: 9000, isApplying: true },
+    /^wait/,
+  ],
+  ['hangs in its replay', { applyMs: 5, applyLagMs: 9000 }, { replayIndex: 9000 }, /fix the code/],
+  ['has a long backlog', { applyMs: 5, applyLagMs: 1000 }, { isApplying: true }, /^wait/],
+  ['has paused once under load', { applyMs: 5, applyLagMs: 90 }, { replayIndex: 1 }, /^$/],
+  ['has a short replay', { fsmIndex: 8990, commitIndex: 0 }, { replayIndex: 9000 }, /^$/],
+])('advises correctly about a server that %s', (_, status, healthCheck, expected) => {
+  const all = { lastIndex: 9000, commitIndex: 9000, fsmIndex: 9000 };
+  const cluster = clusterFixture({ all, b: { fsmIndex: 1, ...status } }, MEMBERS, {
+    b: healthCheck,
+  });
+  const advice = diagnoseCluster(cluster).findings.flatMap((finding) => finding.advice);
+  expect(advice.map(adviceText).join()).toMatch(expected);
 });

@@ -1,17 +1,25 @@
-import type { NodeStatus } from '../../../index.ts';
-import { humanizeBytes, humanizeDuration } from '../../../internal/text.ts';
+import type { NodeStatus, ServerID } from '../../../index.ts';
+import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../internal/text.ts';
 import { RESTART_WINDOW_MS } from '../../../raft/internal.ts';
 import { RUNBOOKS } from '../runbooks.ts';
 import { ASIDE_ADVICE, cliInvocation, procedure, step } from './advice.ts';
-import type { Problem } from './diagnosis-types.ts';
+import type { Advice, Problem } from './diagnosis-types.ts';
 import { failureText } from './failure-finding.ts';
-import { type CheckedServer, isApplyStalled } from './progress-view.ts';
+import { PROGRESS_WINDOW_MS } from './health-check.ts';
+import {
+  type CheckedServer,
+  commitIndexOf,
+  isApplyStalled,
+  type ProgressView,
+} from './progress-view.ts';
 
 /** Thresholds for reporting a finding, set high enough to ignore a write burst. */
 const LIMITS = Object.freeze({
   /** `apply` is slow if it takes this long per entry and entries wait at least `applyLagMs`. */
   applyMs: 20,
   applyLagMs: 1000,
+  /** A shorter replay takes less than `applyLagMs`, unless `apply` is slow. */
+  replayEntries: 50,
   /** The default of `heartbeatTimeout`. */
   eventLoopDelayMs: 1000,
   /** Enough for a few log segments. */
@@ -46,29 +54,54 @@ export function crashLoop(status: Pick<NodeStatus, 'id' | 'restarts' | 'failure'
   };
 }
 
-function slowApply(status: NodeStatus): Problem | null {
+/**
+ * Reports a restarted server that has not replayed its log yet. This counts entries, because the
+ * server has no pace to measure until the leader has told it the commit index.
+ */
+function replay(cluster: ProgressView, server: CheckedServer, status: NodeStatus): Problem | null {
+  const { id, fsmIndex } = status;
+  const { replayIndex = 0, isApplying = false } = server.healthCheck ?? {};
+  const commitIndex = commitIndexOf(cluster);
+  const isHung = isApplyStalled(status) && !isApplying;
+  const left = commitIndex - fsmIndex;
+  if (fsmIndex >= replayIndex || left < LIMITS.replayEntries || isHung) return null;
+  return {
+    code: 'apply-slow',
+    cause: `${id} is replaying its log, and has ${humanizeCount(left)} entries left to apply.`,
+    advice: [waitAdvice(id)],
+  };
+}
+
+function waitAdvice(id: ServerID): string {
+  return `wait until ${id} has caught up. Do not restart it, stop another voter, or make it the leader`;
+}
+
+function slowApply({ healthCheck }: CheckedServer, status: NodeStatus): Problem | null {
   const { id, applyMs, applyLagMs } = status;
   const waiting = status.commitIndex - status.fsmIndex;
   const lagMs = Math.max(applyLagMs, waiting * applyMs);
   const isSlow = applyMs >= LIMITS.applyMs && lagMs >= LIMITS.applyLagMs;
-  // An `apply` that hangs has no recent duration.
-  if (waiting <= 0 || !(isSlow || isApplyStalled(status))) return null;
+  // One pause inflates `applyMs`, so entries must also have waited.
+  const hasBacklog = applyLagMs >= LIMITS.applyLagMs && lagMs >= PROGRESS_WINDOW_MS;
+  if (waiting <= 0 || !(isSlow || hasBacklog)) return null;
   const pace = isSlow ? `applies slowly (${humanizeDuration(applyMs)} per write), and ` : '';
   const code = status.isReplica ? 'apply() and its listeners' : 'apply()';
-  return {
-    code: 'apply-slow',
-    cause: `${id} ${pace}is ${humanizeDuration(lagMs)} behind${isSlow ? '' : ' in applying writes'}.`,
-    advice: [
-      isSlow
-        ? `make ${code} faster on ${id}, or reduce the write rate; it will then catch up`
-        : procedure(
-            `${code} must return, and never wait for a write. To unblock ${id}`,
-            [`read the log of ${id}`, 'fix the code', `restart ${id}`],
-            ['inspect'],
-            [id],
-          ),
-    ],
-  };
+  const cause = `${id} ${pace}is ${humanizeDuration(lagMs)} behind${isSlow ? '' : ' in applying writes'}.`;
+  const faster = `make ${code} faster on ${id}, or reduce the write rate`;
+  const problem = (advice: Advice): Problem => ({ code: 'apply-slow', cause, advice: [advice] });
+  if (isSlow) return problem(`${faster}; it will then catch up`);
+  // An `apply` that hangs has no recent duration.
+  if (healthCheck?.isApplying || !isApplyStalled(status)) {
+    return problem(`${waitAdvice(id)}. If its lag keeps growing, ${faster}`);
+  }
+  return problem(
+    procedure(
+      `${code} must return, and never wait for a write. To unblock ${id}`,
+      [`read the log of ${id}`, 'fix the code', `restart ${id}`],
+      ['inspect'],
+      [id],
+    ),
+  );
 }
 
 /** Returns a note about an event loop stall. The stall is over, since the server responded. */
@@ -164,17 +197,18 @@ function expiringCertificate(status: NodeStatus, timeMs: number): Problem | null
 
 /** Returns a running server's local problems: crashes, apply, disk, snapshots and certificate. */
 export function resourceProblems(
-  { healthCheck, address }: CheckedServer,
+  cluster: ProgressView,
+  server: CheckedServer,
   status: NodeStatus,
-  timeMs: number,
 ): (Problem | null)[] {
+  const { healthCheck, address } = server;
   return [
     unrestorableSnapshot(status),
     crashLoop(status),
     // A state machine that uses the disk stalls with it.
-    stalledDisk(status) ?? slowApply(status),
+    stalledDisk(status) ?? replay(cluster, server, status) ?? slowApply(server, status),
     lowDisk(status, healthCheck?.diskFullInMs ?? null),
     failingSnapshots(status, address),
-    expiringCertificate(status, timeMs),
+    expiringCertificate(status, cluster.timeMs),
   ];
 }

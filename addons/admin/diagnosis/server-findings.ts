@@ -274,7 +274,7 @@ export function serverFindings(cluster: ProgressView, server: CheckedServer): Fi
   const progress = status?.diskStall ? [] : progressProblems(cluster, server);
   return toFindings(server, [
     ...(outage === null ? progress : [outage]),
-    ...(isRunning ? resourceProblems(server, status, cluster.timeMs) : []),
+    ...(isRunning ? resourceProblems(cluster, server, status) : []),
   ]);
 }
 

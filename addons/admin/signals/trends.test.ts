@@ -39,6 +39,20 @@ it.each<[string, (second: number) => number, boolean[]]>([
   expect(lagging?.map(({ isCatchingUp }) => isCatchingUp)).toEqual(expected);
 });
 
+it.each([
+  ['advances', (second: number) => second, true],
+  ['has stopped', (second: number) => Math.min(second, 10), false],
+])('reports a replay that %s', (_, fsmIndexAt, isApplying) => {
+  // A replica is sampled before it has opened its log.
+  const lastIndexAt = (second: number) => (second === 0 ? 0 : 6000 + second);
+  expect(
+    progressAfter(20, (second) => ({
+      lastIndex: lastIndexAt(second),
+      fsmIndex: fsmIndexAt(second),
+    })),
+  ).toMatchObject({ isApplying, replayIndex: 6001 });
+});
+
 it('reports lag as unknown at the start of a term', () => {
   expect(progressAfter(20, (second) => ({ term: second < 18 ? 1 : 2 })).lagging).toBeNull();
 });

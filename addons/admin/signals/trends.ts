@@ -66,6 +66,21 @@ class DiskTrend {
   }
 }
 
+/** Detects whether an index has advanced within the last window. */
+class IndexTrend {
+  #index = Number.POSITIVE_INFINITY;
+  #advancedAtMs = Number.NEGATIVE_INFINITY;
+
+  add(nowMs: number, index: number): void {
+    if (index > this.#index) this.#advancedAtMs = nowMs;
+    this.#index = index;
+  }
+
+  isAdvancing(nowMs: number, index: number): boolean {
+    return index > this.#index || nowMs - this.#advancedAtMs < PROGRESS_WINDOW_MS;
+  }
+}
+
 type Indexes = Pick<NodeStatus, 'term' | 'lastIndex' | 'followers'>;
 
 function laggingOf(before: Indexes, now: Indexes): LaggingFollower[] {
@@ -87,14 +102,17 @@ export class Trends {
   readonly #disks = DISK_WINDOWS_MS.map((windowMs) => new DiskTrend(windowMs));
   /** The entry being timed: the last one at `sinceMs`. Replaced once it is committed or deleted. */
   #awaited = { index: 0, sinceMs: 0 };
-  #committed: { readonly index: number; readonly atMs: number } | null = null;
+  readonly #committed = new IndexTrend();
+  readonly #applied = new IndexTrend();
+  #replayIndex = 0;
 
   /** Records a status sample. Call it a few times per second. */
   sample(status: NodeStatus, nowMs: number): void {
     const { term, lastIndex, commitIndex, followers, diskFreeBytes } = status;
     if (!this.#isWaiting(status)) this.#awaited = { index: lastIndex, sinceMs: nowMs };
-    this.#committed ??= { index: commitIndex, atMs: Number.NEGATIVE_INFINITY };
-    if (commitIndex > this.#committed.index) this.#committed = { index: commitIndex, atMs: nowMs };
+    this.#committed.add(nowMs, commitIndex);
+    this.#applied.add(nowMs, status.fsmIndex);
+    this.#replayIndex ||= lastIndex;
     this.#indexes.add(nowMs, () => ({ term, lastIndex, followers }));
     if (diskFreeBytes === null) return;
     for (const disk of this.#disks) disk.add(nowMs, diskFreeBytes);
@@ -103,10 +121,11 @@ export class Trends {
   /** Returns the trends as of this status. */
   progress(status: NodeStatus, nowMs: number): Progress {
     const before = this.#indexes.before(nowMs);
-    const { index = status.commitIndex, atMs = Number.NEGATIVE_INFINITY } = this.#committed ?? {};
     return {
       commitWaitMs: this.#isWaiting(status) ? nowMs - this.#awaited.sinceMs : 0,
-      isCommitting: status.commitIndex > index || nowMs - atMs < PROGRESS_WINDOW_MS,
+      isCommitting: this.#committed.isAdvancing(nowMs, status.commitIndex),
+      isApplying: this.#applied.isAdvancing(nowMs, status.fsmIndex),
+      replayIndex: this.#replayIndex || status.lastIndex,
       lagging: before?.value.term === status.term ? laggingOf(before.value, status) : null,
       diskFullInMs: this.#diskFullInMs(status.diskFreeBytes, nowMs),
     };
