@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream';
 import { checkObject } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
+import { asError } from '../../raft/errors.ts';
 import type { HostLookup } from './host-lookup.ts';
 import { joinHostPort, splitHostPort } from './socket-address.ts';
 import {
@@ -14,6 +15,12 @@ import {
 
 /** Idle time after which the system sends a keep-alive probe; Go's default. */
 const KEEP_ALIVE_DELAY_MS = 15_000;
+
+/**
+ * The least time to wait for one of a name's addresses. Go keeps that attempt open while it tries
+ * the next address, but Node.js abandons it, after only 250 ms by default.
+ */
+const MIN_ATTEMPT_TIMEOUT_MS = 500;
 
 /** Go turns no-delay and keep-alive on for every socket; Node does not. */
 export const socketOptions = {
@@ -27,6 +34,13 @@ export const socketOptions = {
 export function simplifyTLSError(error: Error): Error {
   if (!('library' in error && 'reason' in error)) return error;
   return new RaftError('ERR_TLS', `tls: ${String(error.reason)}`, { cause: error });
+}
+
+/** After a dial to several addresses, the error has no message, but one error for each address. */
+function describeDialError(error: Error): string {
+  const attempts: unknown[] =
+    'errors' in error && Array.isArray(error.errors) ? error.errors : [error];
+  return attempts.map((attempt) => asError(attempt).message).join('; ');
 }
 
 /** The stream wrapped by a {@link SocketConnection}: a socket or any duplex byte stream. */
@@ -173,7 +187,11 @@ export async function openSocket(
   let isResolved = net.isIP(host) !== 0;
   const lookupAbort = new AbortController();
   const lookup = names.forSocket(lookupAbort.signal);
-  const socket = connect({ ...socketOptions, ...target, lookup });
+  const autoSelectFamilyAttemptTimeout = Math.max(
+    MIN_ATTEMPT_TIMEOUT_MS,
+    net.getDefaultAutoSelectFamilyAttemptTimeout(),
+  );
+  const socket = connect({ ...socketOptions, ...target, lookup, autoSelectFamilyAttemptTimeout });
   socket.once('close', () => lookupAbort.abort());
   return new Promise((resolve, reject) => {
     const fail = (error: Error): void => {
@@ -181,7 +199,9 @@ export async function openSocket(
       socket.on('error', () => {}); // ignore further errors, which would otherwise be unhandled
       socket.destroy();
       const cause = simplifyTLSError(error);
-      reject(new RaftError('ERR_DIAL', `dial tcp ${address}: ${cause.message}`, { cause }));
+      reject(
+        new RaftError('ERR_DIAL', `dial tcp ${address}: ${describeDialError(cause)}`, { cause }),
+      );
     };
     const abort = (): void => fail(new Error('operation was canceled'));
     const closed = (): void => fail(new Error('connection closed by the peer'));
