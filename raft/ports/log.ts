@@ -207,6 +207,10 @@ export interface DiskReport {
  * promise resolves. Calls may overlap, and writes must be performed in call order. A write that
  * throws or rejects stops the node. Test your store with `logStoreConformance` from
  * `quorate/testing`. Go: `LogStore`.
+ *
+ * Unlike in Go, storing an existing index must overwrite that entry, because a starting node stores
+ * its last entry again to make the log durable. Only a {@link MonotonicLogStore} is exempt, so a
+ * wrapper around one must forward `isMonotonic`.
  */
 export interface LogStore {
   /** @internal Free space and the last fatal error. Only the built-in disk stores provide it. */
@@ -225,8 +229,8 @@ export interface LogStore {
   /** Stores one entry. Go: `LogStore.StoreLog`. */
   storeLog(log: Log): MaybePromise<void>;
   /**
-   * Stores entries atomically. Gaps between batches are allowed unless the store is monotonic.
-   * Go: `LogStore.StoreLogs`.
+   * Stores entries atomically. Unless the store is monotonic, a batch may leave a gap or overwrite
+   * existing entries. Go: `LogStore.StoreLogs`.
    */
   storeLogs(logs: readonly Log[]): MaybePromise<void>;
   /**
@@ -334,8 +338,9 @@ export function isConfigurationTracking(store: LogStore): store is Configuration
 }
 
 /**
- * A log store that can declare that it does not allow gaps. The node empties such a store when it
- * restores a snapshot. Go: `MonotonicLogStore`.
+ * A log store that can declare that it allows neither gaps nor overwrites. A starting node does not
+ * store its last entry again in such a store, so the store itself must sync its log when it opens.
+ * Go: `MonotonicLogStore`.
  */
 export interface MonotonicLogStore {
   /** Returns true if indexes must be consecutive. Go: `MonotonicLogStore.IsMonotonic`. */
