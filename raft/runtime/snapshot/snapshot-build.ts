@@ -1,6 +1,7 @@
 import { onAbort } from '../../../internal/abort.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
+import { TimeSlices } from '../../../internal/time/time-slicer.ts';
 import { wrapError } from '../../errors.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { Log } from '../../ports/log.ts';
@@ -13,6 +14,7 @@ import type {
 import type { SnapshotBuild, SnapshotBuilder } from '../../ports/snapshot-builder.ts';
 import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
+import { sizeOf } from '../log/entries.ts';
 import type { NodeContext } from '../shared/context.ts';
 
 /**
@@ -155,12 +157,11 @@ async function* readEntries(
   range: BuildRange,
   signal: AbortSignal,
 ): AsyncGenerator<readonly Log[]> {
-  const { entries, dependencies } = context;
+  const { dependencies } = context;
   let last: SnapshotEnd = range.base ?? { index: 0, term: 0 };
   while (last.index < range.index) {
-    signal.throwIfAborted();
     const batchEnd = Math.min(range.index, last.index + dependencies.limits.readAheadEntries);
-    const logs = await entries.scan(last.index + 1, batchEnd, dependencies.limits.fsmBatchBytes);
+    const logs = await readBatch(context, last.index + 1, batchEnd, signal);
     if (logs.length === 0) break;
     for (const log of logs) {
       if (log.index !== last.index + 1) {
@@ -178,4 +179,28 @@ async function* readEntries(
         `but it ended at index ${last.index} in term ${last.term}`,
     );
   }
+}
+
+/**
+ * Reads the entries for one round trip to the builder. A store without `getLogRange` takes several
+ * scans, because a build that received one short scan per round trip would fall behind the log.
+ */
+async function readBatch(
+  { entries, dependencies, clock }: NodeContext,
+  first: number,
+  last: number,
+  signal: AbortSignal,
+): Promise<Log[]> {
+  const slices = new TimeSlices(clock);
+  const logs: Log[] = [];
+  let roomBytes = dependencies.limits.fsmBatchBytes;
+  do {
+    if (slices.isDue) await slices.next();
+    signal.throwIfAborted();
+    const part = await entries.scan(first + logs.length, last, roomBytes);
+    if (part.length === 0) break;
+    logs.push(...part);
+    for (const log of part) roomBytes -= sizeOf(log);
+  } while (!entries.readsRanges && first + logs.length <= last && roomBytes > 0);
+  return logs;
 }

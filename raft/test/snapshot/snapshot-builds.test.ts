@@ -19,6 +19,7 @@ import { ErrRaftShutdown } from '../../errors.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
+import { NODE_LIMITS } from '../../runtime/shared/node-limits.ts';
 
 const FALLBACK = 'warn: snapshot worker failed, falling back to a snapshot on the main thread';
 
@@ -421,6 +422,37 @@ describe('a snapshot build from a store without getLogRange', () => {
     const { raft } = cluster.leader;
     return { ...cluster, raft, reads, built: raft.snapshot().error() };
   }
+
+  it.each([
+    ['entries', { readAheadEntries: 150 }, [150, 54]],
+    ['bytes', { fsmBatchBytes: 20_000 }, [154, 50]],
+  ])('fills each round trip up to the limit on %s', async (_, limits, lengths) => {
+    const options = { store: new HookedStore(), limits: { ...NODE_LIMITS, ...limits } };
+    const cluster = await singleNode(ListFSM, options);
+    await applyMany(cluster, cluster.leader, 200);
+    await cluster.time.result(cluster.raft.snapshot());
+    expect(cluster.builder.batchLengths).toEqual(lengths);
+  });
+
+  it('lets timers run while it reads from a slow synchronous store', async () => {
+    const store = new HookedStore();
+    const cluster = await singleNode(ListFSM, { store });
+    const { nodes, time, leader } = cluster;
+    await applyMany(cluster, leader, 200);
+    await restart(nodes, leader);
+    let reads = 0;
+    let readsBeforeYield = 0;
+    leader.clock.monotonicMs = () => time.scheduler.nowMs + reads / 10;
+    store.onRead = () => {
+      reads += 1;
+      if (reads > 1) return;
+      leader.clock.afterIO(() => {
+        readsBeforeYield = reads;
+      });
+    };
+    await time.result(leader.raft.snapshot());
+    expect(readsBeforeYield).toBe(64);
+  });
 
   it('does not count many quick reads as a stalled disk', async () => {
     const { time, raft, reads, built } = await startBuild(() => 50);
