@@ -6,18 +6,22 @@ import type { RequestID } from '../../core/state-parts.ts';
 import { ErrEnqueueTimeout, ErrRaftShutdown } from '../../errors.ts';
 import type { SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';
+import type { Abortable } from '../../timeout.ts';
 import type { NodeContext } from '../shared/context.ts';
 import type { Waiter } from '../shared/pending-replies.ts';
 
 /** The subset of the node context that a request needs. */
 type RequestContext = Pick<NodeContext, 'clock' | 'pendingReplies' | 'isStopped' | 'post'>;
 
+/** Maps the core's reply to the callers' result. */
+type MapResult<T> = (value: unknown, callers: Abortable) => MaybePromise<T>;
+
 /** All callers who share one request. */
-class Batch<T> implements Waiter {
-  readonly #mapResult: (value: unknown) => MaybePromise<T>;
+class Batch<T> implements Waiter, Abortable {
+  readonly #mapResult: MapResult<T>;
   readonly #futures: SettableFuture<T>[];
 
-  constructor(first: SettableFuture<T>, mapResult: (value: unknown) => MaybePromise<T>) {
+  constructor(first: SettableFuture<T>, mapResult: MapResult<T>) {
     this.#futures = [first];
     this.#mapResult = mapResult;
   }
@@ -30,8 +34,18 @@ class Batch<T> implements Waiter {
     this.#futures.push(future);
   }
 
+  /** Calls `run` once no caller is waiting anymore. */
+  whenSettled(run: () => void): void {
+    let waiting = this.#futures.length;
+    const onSettled = (): void => {
+      waiting -= 1;
+      if (waiting === 0) run();
+    };
+    for (const future of this.#futures) future.whenSettled(onSettled);
+  }
+
   settle(value: unknown): void {
-    const result = this.#mapResult(value);
+    const result = this.#mapResult(value, this);
     if (!isPromiseLike(result)) this.#succeed(result);
     else
       result.then(
@@ -57,14 +71,13 @@ class Batch<T> implements Waiter {
 export class CoalescedRequest<T> {
   readonly #context: RequestContext;
   readonly #input: (requestID: RequestID) => MainInput;
-  readonly #mapResult: (value: unknown) => MaybePromise<T>;
+  readonly #mapResult: MapResult<T>;
   #batch: Batch<T> | null = null;
 
-  /** @param mapResult maps the core's reply to the callers' result; may be async */
   constructor(
     context: RequestContext,
     input: (requestID: RequestID) => MainInput,
-    mapResult: (value: unknown) => MaybePromise<T>,
+    mapResult: MapResult<T>,
   ) {
     this.#context = context;
     this.#input = input;

@@ -6,11 +6,13 @@ import {
   TestCluster,
   type TestNodeOptions,
   turn,
+  VirtualTime,
 } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
 import type { MainInput } from '../../core/input.ts';
 import { ErrLeadershipLost, ErrRaftShutdown } from '../../errors.ts';
+import type { Abortable } from '../../timeout.ts';
 import { LinearizableReader } from './linearizable-reader.ts';
 
 /** A cluster of `count` voters, its leader and the others. */
@@ -90,6 +92,28 @@ describe('linearizable reads', () => {
     context.node.commitIndex = 267;
     respond(267);
     expect(await read).toBe(267);
+  });
+
+  it('stops waiting for a stuck FSM once every read of a request has timed out', async () => {
+    const time = new VirtualTime();
+    let waiters = 0;
+    function untilFinished(_index: number, callers?: Abortable): Promise<void> {
+      waiters += 1;
+      callers?.whenSettled(() => {
+        waiters -= 1;
+      });
+      return new Promise(() => {});
+    }
+    const context = newContext({ clock: time.clock });
+    context.post = (input) => {
+      if (input.kind === 'readIndex') context.pendingReplies.settle(input.requestID, 1);
+    };
+    const reader = new LinearizableReader(context, { fsmIndex: 0, untilFinished });
+    const [short, long] = [reader.readIndex(10), reader.readIndex(20)];
+    await time.error(short);
+    expect(waiters).toBe(1);
+    await time.error(long);
+    expect(waiters).toBe(0);
   });
 
   it('rejects a read that is waiting for the FSM when the node shuts down', async () => {

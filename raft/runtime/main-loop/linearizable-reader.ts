@@ -4,7 +4,7 @@ import { assertIndex } from '../../../internal/validators.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import { type Future, SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';
-import { abortOnSignal, parseTimeout, type Timeout } from '../../timeout.ts';
+import { type Abortable, abortOnSignal, parseTimeout, type Timeout } from '../../timeout.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { CoalescedRequest } from './coalesced-request.ts';
@@ -27,7 +27,7 @@ export class LinearizableReader {
     this.#reads = new CoalescedRequest(
       context,
       (requestID) => ({ kind: 'readIndex', requestID }),
-      (index) => this.#readAt(Number(index)),
+      (index, callers) => this.#readAt(Number(index), callers),
     );
   }
 
@@ -58,10 +58,10 @@ export class LinearizableReader {
    * uncommitted user restore has replaced the state in the meantime, the read is retried, and the
    * core delays it until the restore commits.
    */
-  #readAt(index: number): MaybePromise<number> {
+  #readAt(index: number, callers: Abortable): MaybePromise<number> {
     const fsm = this.#fsm;
-    const pending = fsm.untilFinished(index);
-    if (pending !== undefined) return pending.then(() => this.#readAt(index));
+    const pending = fsm.untilFinished(index, callers);
+    if (pending !== undefined) return pending.then(() => this.#readAt(index, callers));
     if (fsm.fsmIndex <= this.#context.node.commitIndex) return index;
     const retry = this.#newFuture<number>();
     this.#reads.submit(retry);
