@@ -88,9 +88,10 @@ export interface BuildTask {
 /**
  * A request from a worker thread to the main thread, which responds in order. The worker thread
  * awaits each response before the next request, which provides backpressure in both directions.
+ * The exception is `progress`, which it sends at most once per second.
  */
 export type StreamRequest =
-  | { readonly kind: 'read' | 'readEntries' | 'closeSink' }
+  | { readonly kind: 'read' | 'readEntries' | 'closeSink' | 'progress' }
   | { readonly kind: 'write'; readonly chunk: Uint8Array };
 
 /** The next bytes of a read. `null` marks the end of the data, or acknowledges another request. */

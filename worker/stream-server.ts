@@ -11,6 +11,7 @@ export interface Streams {
   readonly reader?: AsyncIterable<Uint8Array> | undefined;
   readonly entries?: AsyncIterable<readonly Log[]>;
   readonly sink?: SnapshotSink;
+  readonly onProgress?: () => void;
 }
 
 /** Serves a task's streams on the main thread. The task uses them through a `StreamClient`. */
@@ -23,13 +24,15 @@ export class StreamServer {
   readonly #chunks: AsyncGenerator<Uint8Array<ArrayBuffer>, undefined>;
   readonly #batches: AsyncIterator<readonly Log[]> | undefined;
   readonly #sink: SnapshotSink | undefined;
+  readonly #onProgress: (() => void) | undefined;
   #responding = Promise.resolve();
 
-  constructor({ reader, entries, sink }: Streams) {
+  constructor({ reader, entries, sink, onProgress }: Streams) {
     ({ port1: this.#port, port2: this.threadPort } = new MessageChannel());
     this.#chunks = transferableChunks(reader ?? []);
     this.#batches = entries?.[Symbol.asyncIterator]();
     this.#sink = sink;
+    this.#onProgress = onProgress;
     this.#port.on('message', this.#onRequest);
   }
 
@@ -67,6 +70,9 @@ export class StreamServer {
       }
       case 'write':
         await this.#sink?.write(request.chunk);
+        return null;
+      case 'progress':
+        this.#onProgress?.();
         return null;
       case 'closeSink':
         await this.#sink?.close();

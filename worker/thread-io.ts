@@ -14,11 +14,14 @@ import type { FileSummary } from '../snapshot/file/state-file.ts';
 import { decodeValue } from './cloned-values.ts';
 import { type StreamRequest, type StreamResponse, unpackEntries } from './protocol.ts';
 
+const PROGRESS_INTERVAL_MS = 1000;
+
 /** Reads and writes the streams of a `StreamServer` on the main thread. */
 export class StreamClient {
   readonly #port: MessagePort;
   readonly #pending: Deferred<StreamResponse>[] = [];
   readonly #controller = new AbortController();
+  #reportedMs = Number.NEGATIVE_INFINITY;
 
   constructor(port: MessagePort) {
     this.#port = port;
@@ -56,6 +59,14 @@ export class StreamClient {
   async closeSink(): Promise<void> {
     await this.#request({ kind: 'closeSink' });
   }
+
+  /** The main thread cannot see a build that replays a batch, or reads or writes a file. */
+  readonly reportProgress = (): void => {
+    const nowMs = performance.now();
+    if (nowMs - this.#reportedMs < PROGRESS_INTERVAL_MS) return;
+    this.#reportedMs = nowMs;
+    this.#request({ kind: 'progress' }).catch(() => {}); // The build notices a cancellation itself.
+  };
 
   async *#readAll(request: StreamRequest): AsyncGenerator<Uint8Array> {
     for (;;) {
@@ -192,6 +203,7 @@ export class BuildOutput {
   }
 
   async #writeChunk(chunk: Uint8Array): Promise<void> {
+    this.#main.reportProgress();
     this.#checksum.update(chunk);
     this.#sizeBytes += chunk.length;
     if (this.#fd === null) return this.#main.write(chunk);

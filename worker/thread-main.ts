@@ -74,7 +74,8 @@ export const build: ThreadTasks['build'] = async (task) => {
     };
     const base = stored ?? initial;
     const entries = main.readEntries();
-    await rebuildSnapshot(fsm, { base, entries, config: task.config, sink, signal: main.signal });
+    const { signal, reportProgress: onProgress } = main;
+    await rebuildSnapshot(fsm, { base, entries, config: task.config, sink, signal, onProgress });
     return await storeOperation(() => sink.finish());
   } catch (thrown) {
     // An FSM that rejects the empty initial state may still restore every stored snapshot.

@@ -7,7 +7,7 @@ import { Readable } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
 import { BroadcastChannel, type Worker } from 'node:worker_threads';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { startReplica } from '../addons/replica/index.ts';
 import { CapturingLogger } from '../dev/fixtures/observer/capturing-logger.ts';
 import { backupMeta } from '../dev/fixtures/runtime.ts';
@@ -307,4 +307,15 @@ it('rejects a withSnapshotWorker FSM passed to typedFSM or startReplica', async 
   expect(() => typedFSM(machine)).toThrow(message);
   const options = { cluster: 'c', id: 'a', peers: { a: '127.0.0.1:1' }, data: directory, machine };
   await expect(startReplica(options)).rejects.toThrow(message);
+});
+
+it('tells the node that a build is making progress', async () => {
+  const { raft, fsm } = await start(await fileStore());
+  const { builder } = capabilitiesOf(fsm);
+  if (builder === null) throw new Error('the FSM has no builder');
+  const onProgress = vi.fn();
+  const build = builder.build.bind(builder);
+  builder.build = (task) => build({ ...task, onProgress });
+  await snapshotAfter(raft, 'a');
+  expect(onProgress).toHaveBeenCalled();
 });

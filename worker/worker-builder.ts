@@ -67,9 +67,9 @@ export class WorkerBuilder implements SnapshotBuilder {
   }
 
   async #run(build: SnapshotBuild, outputPath: string | null): Promise<FileSummary> {
-    const { base, entries, config, sink, signal } = build;
+    const { base, entries, config, sink, signal, onProgress } = build;
     signal.throwIfAborted();
-    const server = new StreamServer({ reader: base?.reader, entries, sink });
+    const server = new StreamServer({ reader: base?.reader, entries, sink, onProgress });
     const removeAbortListener = onAbort(signal, () => void server.close());
     try {
       const task = {

@@ -21,6 +21,8 @@ export interface SnapshotBuild {
   readonly sink: SnapshotSink;
   /** Aborted by a restore or by shutdown. */
   readonly signal: AbortSignal;
+  /** Tells the node that the build is not stuck. */
+  readonly onProgress: () => void;
 }
 
 /** Limits that determine when the node verifies a build by comparing it with the live FSM. */

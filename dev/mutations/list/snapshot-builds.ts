@@ -6,7 +6,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     name: 'build-reads-raw-store',
     title: 'a build reads the log store, which can lag behind the applied index',
     file: 'raft/runtime/snapshot/snapshot-build.ts',
-    find: 'await readBatch(context, last.index + 1, batchEnd, signal)',
+    find: 'await readBatch(context, last.index + 1, batchEnd, signal, watch)',
     replace: '[await dependencies.logs.getLog(last.index + 1)]',
     search: 'raft',
     test: 'raft/test/snapshot/snapshot-builds.test.ts',

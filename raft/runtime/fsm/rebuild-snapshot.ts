@@ -23,16 +23,17 @@ interface Rebuild extends Omit<SnapshotBuild, 'base' | 'sink'> {
  */
 export async function rebuildSnapshot(
   fsm: FSM,
-  { base, entries, config, sink, signal }: Rebuild,
+  { base, entries, config, sink, signal, onProgress }: Rebuild,
   clock: Clock = systemClock,
 ): Promise<void> {
-  if (base !== null) await restoreBase(fsm, base, clock, signal);
+  if (base !== null) await restoreBase(fsm, base, clock, signal, onProgress);
 
   const applier = new EntryApplier(config.skipEntries, silentLogger);
   for await (const logs of entries) {
     for (let start = 0; start < logs.length; start += config.maxAppendEntries) {
       signal.throwIfAborted();
       await applier.replay(fsm, logs.slice(start, start + config.maxAppendEntries));
+      onProgress();
     }
   }
 
@@ -43,6 +44,7 @@ export async function rebuildSnapshot(
     id: () => sink.id(),
     async write(chunk) {
       assertBytes('chunk', chunk);
+      onProgress();
       try {
         return await sink.write(chunk);
       } catch (thrown) {
@@ -71,10 +73,12 @@ async function restoreBase(
   base: RestorableSnapshot,
   clock: Clock,
   signal: AbortSignal,
+  onProgress: () => void,
 ): Promise<void> {
   let opened: CountingReader | undefined;
   async function restore(reader: CountingReader): Promise<void> {
     opened = reader;
+    if (reader instanceof CountedReader) reader.onChunk = onProgress;
     throwIfError(await fsm.restore(reader));
     if (reader.count() >= base.meta.size) return;
     throw new RaftError(

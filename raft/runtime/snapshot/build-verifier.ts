@@ -6,6 +6,7 @@ import type { SnapshotBuilder, VerificationLimits } from '../../ports/snapshot-b
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { MemorySink, persistFSM } from './persist.ts';
+import { ProgressWatch } from './progress-watch.ts';
 import { type CapturedState, runBuild, type StateEpoch } from './snapshot-build.ts';
 
 const DEFAULT_LIMITS: VerificationLimits = { maxInputBytes: 1024 * 1024, firstCheckCommands: 100 };
@@ -79,7 +80,9 @@ export class BuildVerifier {
     const { index, term, epoch, snapshot: expected } = live;
     const sink = new ComparingSink(expected);
     const range = { index, term, base: epoch.base };
-    await runBuild(this.#context, this.#builder, range, sink, epoch.signal);
+    await ProgressWatch.run(this.#context, (watch) =>
+      runBuild(this.#context, this.#builder, range, sink, epoch.signal, watch),
+    );
     epoch.signal.throwIfAborted();
     if (sink.isEqual) return true;
 

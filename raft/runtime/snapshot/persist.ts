@@ -8,7 +8,6 @@ import { asError, throwIfError } from '../../errors.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
 import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
-import type { StallWatch } from './stall-watch.ts';
 
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
 class WriteTracker {
@@ -82,12 +81,13 @@ class WriteTracker {
  *
  * @param signal once aborted, pending and later writes reject with its reason, which aborts a
  *   running `persist`. The caller must then cancel the sink.
+ * @param onSinkCall receives the result of each write or close, before `persist` does
  */
 export async function persistInto(
   sink: SnapshotSink,
   snapshot: FSMSnapshot,
   signal?: AbortSignal,
-  stalls?: StallWatch,
+  onSinkCall?: (result: Promise<unknown>) => void,
 ): Promise<void> {
   const ends: string[] = [];
   const writes = new WriteTracker();
@@ -99,13 +99,13 @@ export async function persistInto(
       const result = writes.track(() =>
         signal?.aborted ? Promise.reject(signal.reason) : sink.write(chunk),
       );
-      stalls?.sinkReturned(result);
+      onSinkCall?.(result);
       return result;
     },
     close() {
       ends.push('close');
       closed ??= writes.end().then(() => sink.close());
-      stalls?.sinkReturned(closed);
+      onSinkCall?.(closed);
       return closed;
     },
     cancel() {

@@ -40,6 +40,7 @@ export class CountedReader implements RestoreReader, CountingReader, ReadCloserW
   readonly #stopwatch: BlockStopwatch | undefined;
   /** The first read that failed. */
   failure: Error | null = null;
+  onChunk: () => void = () => {};
 
   constructor(
     { index, term }: SnapshotEnd,
@@ -78,6 +79,7 @@ export class CountedReader implements RestoreReader, CountingReader, ReadCloserW
           this.#stopwatch?.enter();
           if (next.done === true) return next;
           this.#progress.count(next.value.length);
+          this.onChunk();
           return { done: false, value: normalizeChunk(next.value) };
         } catch (thrown) {
           this.failure ??= asError(thrown);

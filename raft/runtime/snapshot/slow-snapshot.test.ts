@@ -18,13 +18,13 @@ import { StallWatch } from './stall-watch.ts';
 type Step = (sink: SnapshotSink) => unknown;
 
 let nowMs = 0;
-const timers = new Set<() => void>();
+const timers = new Map<() => void, number>();
 /** Only `block` and `wait` move this clock, and only `wait` fires its timers. */
 const clock: Clock = {
   ...systemClock,
   monotonicMs: () => nowMs,
-  setTimer(_delayMs, fire) {
-    timers.add(fire);
+  setTimer(delayMs, fire) {
+    timers.set(fire, nowMs + delayMs);
     return { cancel: () => void timers.delete(fire) };
   },
 };
@@ -39,7 +39,7 @@ async function wait(): Promise<void> {
   await nextTurn();
   for (let turn = 0; turn <= 40; turn += 1) {
     if (turn > 0) nowMs += 25;
-    for (const fire of [...timers]) if (timers.delete(fire)) fire();
+    for (const [fire, dueMs] of [...timers]) if (dueMs <= nowMs && timers.delete(fire)) fire();
   }
 }
 

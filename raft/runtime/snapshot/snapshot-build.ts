@@ -16,6 +16,7 @@ import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
 import { sizeOf } from '../log/entries.ts';
 import type { NodeContext } from '../shared/context.ts';
+import type { ProgressWatch } from './progress-watch.ts';
 
 /**
  * The period between two restores, during which the FSM's state equals `base` plus the applied log
@@ -93,18 +94,20 @@ async function feedBuilder(
   range: BuildRange,
   sink: SnapshotSink,
   signal: AbortSignal,
+  watch: ProgressWatch,
 ): Promise<void> {
   const { snaps, config } = context.dependencies;
   signal.throwIfAborted();
-  const base = range.base && (await openBase(snaps, range.base.id, signal));
+  const base = range.base && (await watch.waitForStore(openBase(snaps, range.base.id, signal)));
   try {
     signal.throwIfAborted();
     await builder.build({
       base,
-      entries: readEntries(context, range, signal),
+      entries: readEntries(context, range, signal, watch),
       config: { maxAppendEntries: config.maxAppendEntries, skipEntries: config.skipEntries ?? [] },
       sink,
       signal,
+      onProgress: watch.progress,
     });
   } finally {
     await base?.reader.release();
@@ -156,12 +159,13 @@ async function* readEntries(
   context: NodeContext,
   range: BuildRange,
   signal: AbortSignal,
+  watch: ProgressWatch,
 ): AsyncGenerator<readonly Log[]> {
   const { dependencies } = context;
   let last: SnapshotEnd = range.base ?? { index: 0, term: 0 };
   while (last.index < range.index) {
     const batchEnd = Math.min(range.index, last.index + dependencies.limits.readAheadEntries);
-    const logs = await readBatch(context, last.index + 1, batchEnd, signal);
+    const logs = await readBatch(context, last.index + 1, batchEnd, signal, watch);
     if (logs.length === 0) break;
     for (const log of logs) {
       if (log.index !== last.index + 1) {
@@ -190,6 +194,7 @@ async function readBatch(
   first: number,
   last: number,
   signal: AbortSignal,
+  watch: ProgressWatch,
 ): Promise<Log[]> {
   const slices = new TimeSlices(clock);
   const logs: Log[] = [];
@@ -197,7 +202,7 @@ async function readBatch(
   do {
     if (slices.isDue) await slices.next();
     signal.throwIfAborted();
-    const part = await entries.scan(first + logs.length, last, roomBytes);
+    const part = await watch.waitForStore(entries.scan(first + logs.length, last, roomBytes));
     if (part.length === 0) break;
     logs.push(...part);
     for (const log of part) roomBytes -= sizeOf(log);

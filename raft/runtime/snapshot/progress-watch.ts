@@ -1,0 +1,63 @@
+import { onAbort } from '../../../internal/abort.ts';
+import type { TimerHandle } from '../../../internal/time/clock.ts';
+import type { NodeContext } from '../shared/context.ts';
+
+const STUCK_MS = 60_000;
+/** A store may upload or sync many gigabytes in one call, which shows no progress. */
+const STORE_STUCK_MS = 10 * STUCK_MS;
+/** Idle time is counted in ticks, so that a pause of the whole process does not count. */
+const TICK_MS = 5000;
+
+const STUCK =
+  'snapshot is making no progress, which blocks later snapshots and log compaction; see ' +
+  'docs/operations/troubleshooting.md#snapshots-fail';
+
+/** Logs a warning each time a snapshot stops making progress. It never cancels the snapshot. */
+export class ProgressWatch {
+  #idleMs = 0;
+  #storeCalls = 0;
+  #hasWarned = false;
+
+  /** Watches `work` until it settles or the node stops. */
+  static async run<T>(
+    { clock, node, stopSignal }: NodeContext,
+    work: (watch: ProgressWatch) => T | Promise<T>,
+  ): Promise<T> {
+    const watch = new ProgressWatch();
+    let timer: TimerHandle | undefined;
+    const tick = (): void => {
+      timer = clock.setTimer(TICK_MS, tick);
+      const limitMs = watch.#storeCalls > 0 ? STORE_STUCK_MS : STUCK_MS;
+      if (watch.#idleMs >= limitMs && !watch.#hasWarned) {
+        watch.#hasWarned = true;
+        node.logger.warn({ ms: watch.#idleMs }, STUCK);
+      }
+      watch.#idleMs += TICK_MS;
+    };
+    if (stopSignal.aborted) return work(watch);
+    tick();
+    const stopListening = onAbort(stopSignal, () => timer?.cancel());
+    try {
+      return await work(watch);
+    } finally {
+      stopListening();
+      timer?.cancel();
+    }
+  }
+
+  readonly progress = (): void => {
+    this.#idleMs = 0;
+    this.#hasWarned = false;
+  };
+
+  /** Allows more time while a store call is pending, and counts its end as progress. */
+  waitForStore<T>(call: T): T {
+    const settled = (): void => {
+      this.#storeCalls -= 1;
+      this.progress();
+    };
+    this.#storeCalls += 1;
+    Promise.resolve(call).then(settled, settled);
+    return call;
+  }
+}
