@@ -213,6 +213,8 @@ export class Progress {
   epoch = 0;
   /** Consecutive failures of log requests. */
   failures = 0;
+  /** How many entries to step back after the next conflict. Doubles until a request is accepted. */
+  searchStep = 1;
   /** Failed local log or snapshot reads since the follower last made progress. */
   readFailures = 0;
   /** True while waiting to retry after a failure. */

@@ -45,6 +45,12 @@ export class TermIndex {
     return this.#runs[0]?.first ?? 0;
   }
 
+  /** Index of the first entry after the last gap, or `firstIndex` if there is no gap. */
+  get firstContiguousIndex(): number {
+    const runs = this.#runs;
+    return runs.findLast((run, at) => runs[at - 1]?.last !== run.first - 1)?.first ?? 0;
+  }
+
   /** Term of the last entry, 0 when there is none. */
   get lastTerm(): number {
     return this.#runs.at(-1)?.term ?? 0;

@@ -4,6 +4,7 @@ import {
   command,
   effectsOfKind,
   elect,
+  headerOf,
   completeSend as markSent,
   newLeader,
   newNode,
@@ -15,10 +16,11 @@ import {
   stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { change, establishedLeader } from '../../../dev/fixtures/new-server.ts';
+import { utf8 } from '../../../internal/bytes.ts';
 import { Configuration, hasVote, ServerSuffrage } from '../../configuration.ts';
 import { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import { type NodeState, setClusterID } from '../node-state.ts';
 
 it('advances the match index only for the acknowledged request, not others in flight', () => {
   const node = newNode();
@@ -49,6 +51,70 @@ it('backs off after sending a snapshot that the follower already had', () => {
     return peer.backingOff;
   };
   expect([pausesAfterSnapshot(), pausesAfterSnapshot()]).toEqual([false, true]);
+});
+
+describe('log repair', () => {
+  const CLUSTER_ID = '0123456789abcdef';
+  const WITH_ID = { ...headerOf('b'), clusterID: utf8(CLUSTER_ID) };
+
+  /** Elects a leader that has these ranges of entries, and returns its first request to b. */
+  function leaderWith(...ranges: (readonly [first: number, last: number])[]) {
+    const node = newNode({ log: [], snapshot: { index: 90, term: 1 } });
+    for (const [first, last] of ranges) node.terms.append(first, last, 1);
+    setClusterID(node, CLUSTER_ID);
+    const requests = effectsOfKind(elect(node).out, 'sendAppend');
+    let request = requests.find(({ peer }) => peer.server.id === 'b');
+
+    /** Replies, by default with a conflict. Returns the next request's previous index. */
+    const reply = (fields: Partial<AppendEntriesResponse> = {}): number | 'snapshot' => {
+      if (request === undefined) return expect.fail('no request');
+      markSent(node, request);
+      const conflict = { rpcHeader: WITH_ID, success: false, noRetryBackoff: true, lastLog: 100 };
+      const out = appendReplied(node, request, { ...conflict, ...fields });
+      if (request.peer.state === 'snapshot') return 'snapshot';
+      const retry = { kind: 'peerTimer', peer: request.peer, timer: 'retry' } as const;
+      request = singleEffect(
+        request.peer.backingOff ? stepPeerLoop(node, retry) : out,
+        'sendAppend',
+      );
+      return request.prevIndex;
+    };
+    const replyTimes = (count: number, fields?: Partial<AppendEntriesResponse>) =>
+      Array.from({ length: count }, () => reply(fields));
+    return { reply, replyTimes };
+  }
+
+  it('doubles the step after each conflict', () => {
+    expect(leaderWith([1, 100]).replyTimes(6)).toEqual([99, 97, 93, 85, 69, 37]);
+  });
+
+  it('steps back one entry at a time for a follower without the cluster ID', () => {
+    const { replyTimes } = leaderWith([1, 100]);
+    expect(replyTimes(3, { rpcHeader: headerOf('b') })).toEqual([99, 98, 97]);
+  });
+
+  it('tries its oldest entry before it sends a snapshot', () => {
+    expect(leaderWith([80, 100]).replyTimes(6)).toEqual([99, 97, 93, 85, 80, 'snapshot']);
+  });
+
+  it('does not skip into or over a gap in its log', () => {
+    const { replyTimes } = leaderWith([1, 86], [91, 100]);
+    expect(replyTimes(6)).toEqual([99, 97, 93, 91, 90, 'snapshot']);
+  });
+
+  it('does not skip after a rejection that is not a conflict', () => {
+    const { reply, replyTimes } = leaderWith([1, 100]);
+    expect(replyTimes(3, { noRetryBackoff: false })).toEqual([99, 98, 97]);
+    expect(reply({ lastLog: 50 })).toBe(50);
+    expect(replyTimes(2, { lastLog: 50 })).toEqual([49, 47]);
+  });
+
+  it('starts with a single step again after an accepted request', () => {
+    const { reply, replyTimes } = leaderWith([1, 100]);
+    expect(replyTimes(5).at(-1)).toBe(69);
+    expect(reply({ success: true })).toBe(73);
+    expect(reply()).toBe(72);
+  });
 });
 
 describe('an idle leader that lost the reply to a snapshot of its whole log', () => {
