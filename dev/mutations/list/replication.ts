@@ -40,6 +40,15 @@ export const replicationMutants: readonly Mutant[] = [
     test: 'raft/core/replication/peer-replies.test.ts',
   },
   {
+    name: 'repair-skips-past-the-log',
+    title: 'the search for a matching entry leaves the log, and causes a needless snapshot',
+    file: 'raft/core/replication/peer-replies.ts',
+    find: 'Math.min(peer.searchStep, maxStep)',
+    replace: 'peer.searchStep',
+    search: 'raft',
+    test: 'raft/core/replication/peer-replies.test.ts',
+  },
+  {
     name: 'acknowledged-before-written',
     // Breaks invariant 4: acknowledge only durable entries
     title: 'entries are acknowledged while they are being written',

@@ -1,8 +1,9 @@
 import { utf8 } from '../../../../internal/bytes.ts';
-import type { Random } from '../../../../internal/random.ts';
+import { type Random, randomInteger } from '../../../../internal/random.ts';
 import type { RaftNode } from '../../../../raft/node.ts';
-import { flood, partition } from '../../../../testing/sim/faults/inject-fault.ts';
+import { flood, isolate, partition } from '../../../../testing/sim/faults/inject-fault.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import { runOnLeader } from './run-on-leader.ts';
 
@@ -76,6 +77,64 @@ export function pauseDuringElections(cluster: SupervisedCluster, random: Random)
       });
     });
   }
+}
+
+/**
+ * Isolates the leader with many uncommitted entries, while its successor writes others. Either side
+ * may compact its log. The successor then transfers leadership, so that the next leader has to
+ * search for the last matching entry from the end of its log.
+ */
+export function divergeLogs(cluster: SupervisedCluster, random: Random): void {
+  const { network, profile } = cluster.world;
+  const { trailingLogs } = profile;
+  const maybeCompact = ({ process, raft }: SimNode): void => {
+    if (random.next() < 0.7) process?.deliver(0, () => raft?.snapshot());
+  };
+  const floodLeader = (count: number, tag: string): void => {
+    const leader = cluster.newestLeader();
+    if (leader !== undefined) flood(leader, count, tag);
+  };
+  cluster.later(500, () => floodLeader(trailingLogs, 'shared'));
+  cluster.later(700, () => {
+    const deposed = cluster.newestLeader();
+    if (deposed === undefined) return;
+    isolate(cluster, deposed);
+    flood(deposed, randomInteger(random, trailingLogs / 2, trailingLogs), 'orphan');
+    // The next leader's log may begin before or after the last matching entry.
+    const count = trailingLogs + randomInteger(random, -30, 5);
+    cluster.later(600, () => floodLeader(count, 'fresh'));
+    cluster.later(750, () => cluster.nodes.forEach(maybeCompact));
+    cluster.later(850, () => runOnLeader(cluster, random, (raft) => raft.leadershipTransfer()));
+    cluster.later(1100, () => {
+      network.heal();
+      expectQuickRepair(cluster, deposed);
+    });
+  });
+}
+
+/** More rejections than a logarithmic search needs in the logs of `divergeLogs`. */
+const MAX_REJECTIONS = 12;
+
+/** Checks that a leader repairs the log in few requests, and without a needless snapshot. */
+function expectQuickRepair(cluster: SupervisedCluster, follower: SimNode): void {
+  const { checker } = cluster.world;
+  const rejectionsByTerm = new Map<number, number>();
+  checker.watch({
+    requestSent({ id, disk }, request, to) {
+      if (to !== follower || request.kind !== 'InstallSnapshotRequest') return;
+      const { firstIndex } = disk.issued;
+      if (disk.issued.termAt(firstIndex) !== follower.disk.durable.termAt(firstIndex)) return;
+      const text = `${id} sent a snapshot to ${to.id}, although both have entry ${firstIndex}`;
+      checker.violated('log-repair', text);
+    },
+    replySent(node, _request, reply) {
+      if (node !== follower || reply.kind !== 'AppendEntriesResponse' || reply.success) return;
+      const count = (rejectionsByTerm.get(reply.term) ?? 0) + 1;
+      rejectionsByTerm.set(reply.term, count);
+      if (count <= MAX_REJECTIONS) return;
+      checker.violated('log-repair', `${node.id} rejected ${count} requests in term ${reply.term}`);
+    },
+  });
 }
 
 /** Writes different commands simultaneously to two clusters in the same process. */

@@ -96,6 +96,23 @@ export const STALE_RESPONSES: Partial<Profile> = {
   diskSpeed: { minSyncMs: 0.1, maxSyncMs: 0.5 },
 };
 
+/** Clusters for `divergeLogs`: only the script writes and takes snapshots. */
+export const LONG_CONFLICTS: Partial<Profile> = {
+  ...STALE_RESPONSES,
+  nodes: 3,
+  neighbors: 0,
+  oldNodes: false,
+  userRestores: false,
+  preVoteDisabled: false,
+  limits: NODE_LIMITS,
+  maxAppendEntries: 8,
+  trailingLogs: 80,
+  snapshotThreshold: 1_000_000,
+  workEveryMs: 1e9,
+  proposalsPerSecond: 0,
+  applyMs: 0,
+};
+
 /** Clusters for `promoteAfterLoss`: no background writes or membership changes. */
 export const PROMOTIONS: Partial<Profile> = {
   ...STALE_RESPONSES,

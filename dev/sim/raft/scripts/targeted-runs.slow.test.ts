@@ -8,6 +8,7 @@ import {
   blockingRestore,
   distantServers,
   interruptedRestore,
+  longConflicts,
   remoteStores,
   retriedRestores,
   STALLS,
@@ -23,6 +24,7 @@ const GO_SINKS = { nodes: 3, readableSinks: false };
 it.each([
   ['keeps its leader on a high-latency network', distantServers],
   ['reports no stall on a store that reads entries one by one', remoteStores],
+  ['repairs a long conflict quickly, and without a needless snapshot', longConflicts],
   ['stays safe while a sole voter adds voters unchecked', uncheckedJoins],
   ['completes a blocking restore without an election', blockingRestore],
   ['completes a blocking restore of durable FSMs', { ...blockingRestore, durableShare: 1 }],

@@ -30,6 +30,7 @@ import { leadFromAfar } from './latency.ts';
 import { joinTogether, joinUnchecked, orphanChanges, promoteAfterLoss } from './membership.ts';
 import {
   deliverStaleResponses,
+  divergeLogs,
   pauseDuringElections,
   slowDownTheLeader,
   writeToNeighbors,
@@ -73,6 +74,7 @@ import {
   GROWN_FROM_ONE,
   JOINS,
   LARGE_SEGMENTS,
+  LONG_CONFLICTS,
   LONG_LEASES,
   NO_TRAILING_LOGS,
   ORPHANS,
@@ -223,6 +225,8 @@ const replacedChanges = scripted(
   restartAfterOrphans,
 );
 const siblings: TargetedRun = { ...scripted(SIBLINGS, writeToNeighbors), profile: SIBLINGS };
+/** A deposed leader returns with a long conflicting suffix. */
+export const longConflicts = scripted(LONG_CONFLICTS, divergeLogs, 2200);
 /** A sole voter adds voters without waiting for them. */
 export const uncheckedJoins = scripted(UNCHECKED_JOINS, joinUnchecked);
 /** A healthy network whose round-trip time is close to the leader lease. */
@@ -333,6 +337,7 @@ const weightedRuns: readonly (readonly [number, TargetedRun])[] = [
   [3, uncheckedJoins],
   [1, { ...uncheckedJoins, faults: [...PARTITION_FAULTS, 'power-loss', 'slow-disk'] }],
   [3, distantServers],
+  [6, longConflicts],
   [2, blockingRestore],
   [1, varied(blockingRestore, { nodes: 5, readableSinks: false })],
   [1, unannouncedRestore],
