@@ -227,7 +227,7 @@ describe('a leader', () => {
   });
 });
 
-it('repairs a diverged log without dialing for each conflicting entry', async () => {
+it('repairs a diverged log without dialing after each rejection', async () => {
   const { time, network, start, a, b, c, write } = await startCluster();
   for (const node of [b, c]) await node.stop();
   expect(await time.result(write(100, 10_000))).toHaveLength(100);
@@ -244,5 +244,5 @@ it('repairs a diverged log without dialing for each conflicting entry', async ()
   const dialedBefore = network.to('a').length;
   const returned = await start('a', a.store);
   await time.until(() => returned.fsm.index > 200);
-  expect(network.to('a').length - dialedBefore).toBeLessThan(10);
+  expect(network.to('a').length - dialedBefore).toBeLessThan(6);
 });
