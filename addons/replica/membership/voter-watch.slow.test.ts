@@ -113,42 +113,66 @@ describe('a replacement voter', () => {
 });
 
 describe('a rollout without automatic removal', () => {
-  /** Starts a, b and c, and then stops a. Replica d has not started yet. */
-  async function stopOneOfThree(): Promise<Replicas> {
+  /** Starts a, b and c. Replica d has not started yet. */
+  async function startThreeOfFour(): Promise<Replicas> {
     const all = newReplicas([]);
-    for (const id of ['a', 'b', 'c']) discover(all, id, ['a']);
+    for (const id of ['a', 'b', 'c', 'd']) discover(all, id, ['a']);
     for (const replica of all.replicas) replica.removal = { after: 5000 };
-    await started(all);
-    all.crash(all.get('a'));
-    discover(all, 'd', ['a']);
-    all.get('d').removal = { after: 5000 };
+    const initial = all.replicas.slice(0, 3);
+    all.start(initial);
+    await all.until('a cluster', () => initial.every((one) => one.isReady));
     return all;
   }
 
-  it.each<[string, (all: Replicas) => unknown]>([
-    ['restarts', (all) => all.start()],
-    [
-      'is removed',
-      (all) => all.call(all.get('b'), (node) => node.membership.leave(all.addressOf('a'), 9000)),
-    ],
-  ])('keeps the replacement waiting until the old voter %s', async (_, release) => {
-    const all = await stopOneOfThree();
+  /** Stops a, and starts d in its place. */
+  async function startReplacement(): Promise<Replicas> {
+    const all = await startThreeOfFour();
+    all.crash(all.get('a'));
     all.start([all.get('d')]);
     await all.run(20_000);
-    expect(all.get('d').isReady).toBe(false);
+    return all;
+  }
+
+  const removeOldVoter = (all: Replicas): Promise<void> =>
+    all.call(all.get('b'), (node) => node.membership.leave(all.addressOf('a'), 9000));
+
+  it.each<[string, (all: Replicas) => unknown]>([
+    ['restarts', (all) => all.start()],
+    ['is removed', removeOldVoter],
+  ])('keeps the replacement an unready non-voter until the old voter %s', async (_, release) => {
+    const all = await startReplacement();
     expect(membersOf(all, 'd')).toEqual(['a', 'b', 'c', 'd']);
-    expect(statusOf(all, 'd')?.waitingFor).toMatch(
-      /a is not responding.*Restart.*remove ADDRESS a/,
-    );
+    expect(statusOf(all, 'd')).toMatchObject({
+      ready: false,
+      voter: false,
+      waitingFor: expect.stringMatching(/a is not responding.*Restart.*remove ADDRESS a/),
+    });
     await release(all);
     await all.until('d ready', () => all.get('d').isReady, 10_000);
+    expect(statusOf(all, 'd')?.voter).toBe(true);
   });
 
-  it.each(['b', 'c'])('lets %s restart in a cluster of the expected size', async (id) => {
-    const all = await stopOneOfThree();
-    all.crash(all.get(id));
-    all.start([all.get(id)]);
-    await all.until(`${id} ready`, () => all.get(id).isReady, 10_000);
+  it('keeps the quorum when a health check stops the waiting replacement', async () => {
+    const all = await startReplacement();
+    all.crash(all.get('d'));
+    await removeOldVoter(all);
+    expect(membersOf(all, 'b')).not.toContain('a');
+  });
+
+  it('cancels the promotion if a voter fails during the catch-up', async () => {
+    const all = await startThreeOfFour();
+    const follower = all.get(statusOf(all, 'a')?.leader === 'a' ? 'b' : 'a');
+    const newcomer = all.get('d');
+    all.start([newcomer]);
+    await all.until('d to be added', () => membersOf(all, 'c')?.includes('d') === true);
+    newcomer.process?.pause();
+    await all.run(500);
+    all.crash(follower);
+    await all.run(4000);
+    newcomer.process?.resume();
+    await all.run(20_000);
+    expect(statusOf(all, 'd')).toMatchObject({ ready: false, voter: false });
+    expect(statusOf(all, 'd')?.waitingFor).toContain(`${follower.id} is not responding`);
   });
 });
 
@@ -206,7 +230,7 @@ describe('voter removal', () => {
     all.crash(all.get('d'));
     all.start([all.get('d')]);
     await all.run(20_000);
-    expect(membersOf(all, 'd')).toEqual(['a', 'b', 'c', 'd']);
+    expect(all.get('d').isReady).toBe(true);
     all.start();
     await all.run(5000);
     expect(runnerOf(all, 'a').waitCodes).toContain('ERR_EMPTY_VOTER');

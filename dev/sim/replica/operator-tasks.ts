@@ -46,10 +46,10 @@ export function isEmptyVoter({ running }: Host): boolean {
   return running?.node.waitCodes.includes('ERR_EMPTY_VOTER') ?? false;
 }
 
-/** Returns the voter that the host tells the operator to restart or remove, if any. */
+/** Returns the voter that a waiting non-voter tells the operator to restart or remove, if any. */
 export function awaitedVoter({ running }: Host): string | undefined {
   const reason = running?.replica.status().waitingFor ?? '';
-  return /more than discover\.expect.*members remove ADDRESS (\S+)"/.exec(reason)?.[1];
+  return /stays a non-voter.*members remove ADDRESS (\S+)"/.exec(reason)?.[1];
 }
 
 /** Runs `quorate members remove` once. The caller must advance time. Resolves to true on success. */

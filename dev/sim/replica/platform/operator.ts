@@ -4,7 +4,7 @@ import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts'
 import { asError } from '../../../../raft/errors.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
-import { awaitedVoter, initOnce } from '../operator-tasks.ts';
+import { initOnce } from '../operator-tasks.ts';
 import { describeReplica } from '../run-result.ts';
 import { type NetworkWithDNS, NOWHERE } from './dns.ts';
 import type { Neighbor } from './neighbor.ts';
@@ -200,15 +200,6 @@ export class Operator {
     );
   }
 
-  /** Waits until a replica is ready, or waits only for a voter that the operator has stopped. */
-  untilCaughtUp(host: Host): Promise<void> {
-    return this.waitFor(`${host.id} to catch up`, () => {
-      if (isServingRequests(host)) return true;
-      const awaited = awaitedVoter(host);
-      return awaited !== undefined && this.hosts.every(({ id }) => id !== awaited);
-    });
-  }
-
   /** Calls a replica. Returns an error if the call fails or the process exits. */
   async call<T>(host: Host, act: (replica: Replica) => Promise<T>): Promise<T | Error> {
     const { running } = host;
@@ -226,7 +217,7 @@ export class Operator {
   retryCall<T>(hosts: readonly Host[], act: (replica: Replica) => Promise<T>): Promise<T> {
     return this.retry(async () => {
       const host = this.pickHost(hosts);
-      await this.untilCaughtUp(host);
+      await this.untilReady([host]);
       return this.call(host, act);
     });
   }

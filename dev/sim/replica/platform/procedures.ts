@@ -16,6 +16,8 @@ import { CALL_TIMEOUT_MS, reset } from './subcommands.ts';
 export const IDS = ['a', 'b', 'c', 'd', 'e'];
 /** The number of initial voters when bootstrapping through gossip. */
 export const BOOTSTRAP_EXPECT = 3;
+/** How long a platform's health check gives a new machine to become ready. */
+const HEALTH_CHECK_GRACE_MS = 15_000;
 
 /** An operational procedure, run on a cluster whose replicas are all ready. */
 export interface Procedure {
@@ -77,15 +79,32 @@ function addSuccessor(operator: Operator, lost: Host, id: ServerID): Host {
   return host;
 }
 
-async function startSuccessor(operator: Operator, lost: Host): Promise<void> {
+async function startSuccessor(
+  operator: Operator,
+  lost: Host,
+  callers = operator.hosts,
+): Promise<void> {
   const id = successorID(operator, lost);
   if (id !== lost.id && operator.site.service.minVoters === null)
-    await removeStopped(operator, lost, operator.hosts);
+    await removeStopped(operator, lost, callers);
   await operator.untilReady([addSuccessor(operator, lost, id)]);
+}
+
+/** Starts a replacement, and destroys it unless it becomes ready in time. Writes must continue. */
+async function passesHealthCheck(operator: Operator, lost: Host): Promise<boolean> {
+  const { monitor, until, count } = operator.site;
+  const host = addSuccessor(operator, lost, operator.newID());
+  if (await until(() => isServingRequests(host), HEALTH_CHECK_GRACE_MS)) return true;
+  operator.powerOff(host);
+  count('unready machines stopped');
+  const { writes } = monitor;
+  await operator.waitFor('two more writes', () => monitor.writes > writes + 1);
+  return false;
 }
 
 /** Starts a replacement with a new ID, and removes the lost voter only if the replacement asks. */
 async function rollOutSuccessor(operator: Operator, lost: Host): Promise<void> {
+  if (operator.chance(0.5) && (await passesHealthCheck(operator, lost))) return;
   const host = addSuccessor(operator, lost, operator.newID());
   const asksForRemoval = (): boolean => awaitedVoter(host) === lost.id;
   await operator.retry(async () => {
@@ -249,13 +268,15 @@ async function leave(operator: Operator): Promise<void> {
   const caller = operator.pickHost(operator.hosts);
   const others = operator.hosts.filter((host) => host !== caller);
   const target = operator.chance(0.6) ? operator.pickHost(others) : dead;
-  await operator.untilCaughtUp(caller);
+  await operator.untilReady([caller]);
   operator.decommissioned.add(target.id);
   monitor.mayLoseVote(target);
   await operator.call(caller, (replica) => replica.leave(target.address, CALL_TIMEOUT_MS));
   const { writes } = monitor;
   await operator.waitFor('two more writes', () => monitor.writes > writes + 1);
-  await startSuccessor(operator, dead);
+  // A replica that was removed by mistake may not regain its vote until the dead one is removed.
+  const remaining = operator.hosts.filter((host) => host !== target);
+  await startSuccessor(operator, dead, remaining);
 }
 
 const always = (): boolean => true;
