@@ -19,6 +19,7 @@ import { AppendEntriesRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
+import { TermIndex } from '../term-index.ts';
 
 const REQUEST_ID = 7;
 
@@ -334,4 +335,17 @@ describe('AppendEntries commit index', () => {
     const out = receive(follower(), request(fields));
     expect(kindsOf(out)).toEqual(['append', 'awaitDurable', 'apply', 'reply']);
   });
+});
+
+// Go: hashicorp/raft#697
+it('ignores the stale entries that Go left before a gap and a snapshot', () => {
+  const terms = new TermIndex([
+    { first: 1, last: 3, term: 1 },
+    { first: 6, last: 6, term: 2 },
+  ]);
+  const node = Object.assign(follower({ snapshot: { index: 5, term: 2 } }), { terms });
+  const sent = [2, 2, 2, 3].map((term, at) => entry(3 + at, term));
+  const out = receive(node, request({ prevLogEntry: 2, prevLogTerm: 1, entries: sent }));
+  expect(singleEffect(out, 'reply').reply).toMatchObject({ success: true });
+  expect(singleEffect(out, 'replaceTail').from).toBe(6);
 });

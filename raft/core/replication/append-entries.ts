@@ -12,7 +12,11 @@ import { trackEntries, truncateLog } from '../membership/configuration-entries.t
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
-import { assertCanTruncate, isNewerThanSnapshot } from '../validate/committed-entries.ts';
+import {
+  assertCanTruncate,
+  isNewerThanSnapshot,
+  reliableTermOf,
+} from '../validate/committed-entries.ts';
 import { comparisonStart } from '../validate/log-comparison.ts';
 
 /**
@@ -101,7 +105,7 @@ function receiveEntries(node: NodeState, request: AppendEntriesRequest, out: Eff
   for (let at = 0; at < entries.length; at += 1) {
     const entry = entries[at];
     if (entry === undefined) continue;
-    const ours = termOf(node, entry.index);
+    const ours = reliableTermOf(node, entry.index);
     const covered = ours === undefined && entry.index <= node.snapshotIndex;
     if (ours === entry.term || covered) continue; // Already stored.
     const fresh = entries.slice(at);

@@ -45,6 +45,15 @@ export function isNewerThanSnapshot(node: NodeState, index: number, term: number
   return index <= node.snapshotIndex && term > node.snapshotTerm;
 }
 
+/**
+ * Like `termOf`, but treats the entries before a gap as compacted. Go leaves them behind when it
+ * installs a snapshot, even if they were never committed (upstream #697).
+ */
+export function reliableTermOf(node: NodeState, index: number): number | undefined {
+  const isStale = index < node.snapshotIndex && index < node.terms.firstContiguousIndex;
+  return isStale ? undefined : termOf(node, index);
+}
+
 function committedConflict(node: NodeState, request: AppendEntriesRequest): RaftError | null {
   const { prevLogEntry: previous, prevLogTerm } = request;
   const protectedIndex = lastProtectedIndex(node);
@@ -55,7 +64,7 @@ function committedConflict(node: NodeState, request: AppendEntriesRequest): Raft
   if (previous >= node.snapshotIndex && termOf(node, previous) !== prevLogTerm) return null;
   for (const { index, term } of request.entries ?? []) {
     if (index > protectedIndex) return null;
-    const ours = termOf(node, index);
+    const ours = reliableTermOf(node, index);
     if (ours === undefined ? !isNewerThanSnapshot(node, index, term) : ours === term) continue;
     return new RaftError(
       'ERR_COMMITTED_CONFLICT',
