@@ -17,7 +17,7 @@ import {
 const KEEP_ALIVE_DELAY_MS = 15_000;
 
 /**
- * The least time to wait for one of a name's addresses. Go keeps that attempt open while it tries
+ * The minimum time to wait for one of a name's addresses. Go keeps that attempt open while it tries
  * the next address, but Node.js abandons it, after only 250 ms by default.
  */
 const MIN_ATTEMPT_TIMEOUT_MS = 500;
