@@ -96,7 +96,7 @@ function slowApply({ healthCheck }: CheckedServer, status: NodeStatus): Problem 
   }
   return problem(
     procedure(
-      `${code} must return, and never wait for a write. To unblock ${id}`,
+      `${code} must return, and never wait for a write. A snapshot can also be stuck. To unblock ${id}`,
       [`read the log of ${id}`, 'fix the code', `restart ${id}`],
       ['inspect'],
       [id],

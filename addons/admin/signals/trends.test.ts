@@ -53,6 +53,15 @@ it.each([
   ).toMatchObject({ isApplying, replayIndex: 6001 });
 });
 
+it.each([
+  ['includes missed entries that take long to apply', 1, 4, 6100],
+  ['excludes entries that are applied quickly', 1, 0.01, 100],
+  ['excludes a backlog that arrives later', 9, 4, 100],
+])('reports a replay that %s', (_, arrival, applyMs, replayIndex) => {
+  const statusAt = (second: number) => ({ lastIndex: second < arrival ? 100 : 6100, applyMs });
+  expect(progressAfter(20, statusAt)).toMatchObject({ replayIndex });
+});
+
 it('reports lag as unknown at the start of a term', () => {
   expect(progressAfter(20, (second) => ({ term: second < 18 ? 1 : 2 })).lagging).toBeNull();
 });

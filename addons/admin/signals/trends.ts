@@ -15,6 +15,8 @@ const DISK_WINDOWS_MS = [20_000, 300_000];
 /** How many windows ahead disk usage is extrapolated. */
 const FORECAST_WINDOWS = 12;
 const SAMPLES_PER_WINDOW = 5;
+/** Less may be just the writes that are in flight. */
+const LONG_BACKLOG_MS = 1000;
 
 /** A sliding window of samples; the oldest is slightly older than the window. */
 class SampleWindow<Value> {
@@ -104,7 +106,7 @@ export class Trends {
   #awaited = { index: 0, sinceMs: 0 };
   readonly #committed = new IndexTrend();
   readonly #applied = new IndexTrend();
-  #replayIndex = 0;
+  #replay = { index: 0, startedMs: 0 };
 
   /** Records a status sample. Call it a few times per second. */
   sample(status: NodeStatus, nowMs: number): void {
@@ -112,7 +114,7 @@ export class Trends {
     if (!this.#isWaiting(status)) this.#awaited = { index: lastIndex, sinceMs: nowMs };
     this.#committed.add(nowMs, commitIndex);
     this.#applied.add(nowMs, status.fsmIndex);
-    this.#replayIndex ||= lastIndex;
+    this.#trackReplay(status, nowMs);
     this.#indexes.add(nowMs, () => ({ term, lastIndex, followers }));
     if (diskFreeBytes === null) return;
     for (const disk of this.#disks) disk.add(nowMs, diskFreeBytes);
@@ -121,14 +123,23 @@ export class Trends {
   /** Returns the trends as of this status. */
   progress(status: NodeStatus, nowMs: number): Progress {
     const before = this.#indexes.before(nowMs);
+    this.#trackReplay(status, nowMs);
     return {
       commitWaitMs: this.#isWaiting(status) ? nowMs - this.#awaited.sinceMs : 0,
       isCommitting: this.#committed.isAdvancing(nowMs, status.commitIndex),
       isApplying: this.#applied.isAdvancing(nowMs, status.fsmIndex),
-      replayIndex: this.#replayIndex || status.lastIndex,
+      replayIndex: this.#replay.index,
       lagging: before?.value.term === status.term ? laggingOf(before.value, status) : null,
       diskFullInMs: this.#diskFullInMs(status.diskFreeBytes, nowMs),
     };
+  }
+
+  /** A replay covers the stored log, and a long backlog that arrives just after the start. */
+  #trackReplay({ lastIndex, fsmIndex, applyMs }: NodeStatus, nowMs: number): void {
+    if (this.#replay.index === 0) this.#replay = { index: lastIndex, startedMs: nowMs };
+    const isStarting = nowMs - this.#replay.startedMs < PROGRESS_WINDOW_MS;
+    const isLong = (lastIndex - fsmIndex) * applyMs >= LONG_BACKLOG_MS;
+    if (isStarting && isLong) this.#replay.index = lastIndex;
   }
 
   #isWaiting({ commitIndex, lastIndex }: NodeStatus): boolean {

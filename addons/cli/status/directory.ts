@@ -36,7 +36,8 @@ async function noFailure(path: string): Promise<Problem> {
   const { uid } = await stat(path);
   return {
     code: NO_FAILURE,
-    cause: 'No failure is recorded: this server is running, was shut down, or was killed.',
+    cause:
+      'No failure is recorded: this server is running, was shut down, was killed, or failed early in its startup.',
     advice: [
       `start it as the owner of its files (UID ${uid}); if it exits again, check its log output, ` +
         'and `dmesg` for an out-of-memory kill',
