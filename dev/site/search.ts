@@ -161,8 +161,12 @@ export function editSearchScript(siteDirectory: string, pinned: PinnedResults): 
   // lunr joins each edge's label and node ID without a separator, so it confuses some words that
   // contain digits. A query that matches one of the invented words then throws.
   edit(/(\w+)=\1\+\w+\+\w+\.id\b/, (key) => `${key}+','`);
-  // Search for `Config` when given `raft.Config`. Metric names continue in lowercase.
-  edit(/\.value\.trim\(\)/, (query) => String.raw`${query}.replace(/^raft\.(?=[A-Z])/, '')`);
+  // Search for `Config` when given `raft.Config`, and for `apply` when given `apply()` or
+  // `raft.apply(data)`. Metric names, such as `raft.apply`, continue in lowercase and are not calls.
+  edit(
+    /\.value\.trim\(\)/,
+    (query) => String.raw`${query}.replace(/^raft\.(?=[A-Z]|\w+\()|(?<=\w)\(.*/g, '')`,
+  );
   // Rank whole words above parts of words, or "disk full" would find "Diskless workers" first.
   // Only plain words are boosted, because punctuation has a meaning in lunr's query syntax.
   edit(

@@ -78,6 +78,9 @@ it.each([
 
 it.each([
   ['addVoter', 'classes/quorate.Raft.html'],
+  ['addVoter()', 'classes/quorate.Raft.html'],
+  ['apply()', 'classes/quorate.Raft.html'],
+  ['raft.apply(data)', 'classes/quorate.Raft.html'],
   ['newRaft', 'functions/quorate.newRaft.html'],
   ['raft.Config', 'interfaces/quorate.Config.html'],
   ['StoreLogs', 'interfaces/quorate.LogStore.html'],
@@ -207,12 +210,18 @@ it('leaves out the maintainer pages', async () => {
   expect(files.filter((path) => /maintainers|contributing/.test(path))).toEqual([]);
 });
 
+/** TypeDoc hides the page until its script has run, and a hidden table always fits. */
+async function openGuide(guide: string, width: number): Promise<void> {
+  await page.setViewport({ width, height: 768 });
+  onTestFinished(() => page.setViewport(null));
+  await page.goto(`${siteURL}/docs/${guide}.html`);
+  await page.waitForSelector('table', { visible: true });
+}
+
 it.each(['reference/errors', 'reference/benchmarks', 'migration/differences-from-go'])(
   'fits the tables of %s on a phone, with labeled cells',
   async (guide) => {
-    await page.setViewport({ width: 375, height: 667 });
-    onTestFinished(() => page.setViewport(null));
-    await page.goto(`${siteURL}/docs/${guide}.html`);
+    await openGuide(guide, 375);
     // Unlike Chromium, Firefox does not substitute attr() in a computed style.
     const tables = await page.evaluate(`[...document.querySelectorAll('table')].map((table) => ({
       scrolls: table.scrollWidth > table.clientWidth,
@@ -222,5 +231,17 @@ it.each(['reference/errors', 'reference/benchmarks', 'migration/differences-from
     })).map(({ scrolls, heading, label }) => !scrolls && label.includes(heading))`);
     expect(tables).toContain(true);
     expect(tables).not.toContain(false);
+  },
+);
+
+it.each(['migration/porting-from-go', 'migration/api-parity'])(
+  'fits the tables of %s on a laptop',
+  async (guide) => {
+    await openGuide(guide, 1366);
+    const scrolls = await page.evaluate(
+      `[...document.querySelectorAll('table')].map((table) => table.scrollWidth > table.clientWidth)`,
+    );
+    expect(scrolls).toContain(false);
+    expect(scrolls).not.toContain(true);
   },
 );
