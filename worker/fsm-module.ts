@@ -25,7 +25,7 @@ function rethrowWithRemedy(thrown: unknown): never {
   throw new Error(
     `${asError(thrown).message}. If the FSM is written in TypeScript, pass the compiled file, or ` +
       'a JavaScript module that registers tsx and then imports the FSM ' +
-      '(see docs/guides/worker-threads.md#typescript-test-runners-and-bundlers)',
+      '(see docs/guides/worker-snapshots.md#typescript-test-runners-and-bundlers)',
     { cause: thrown },
   );
 }

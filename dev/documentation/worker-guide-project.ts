@@ -7,6 +7,9 @@ import { promisify } from 'node:util';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { readCodeBlocks } from './page-service.ts';
 
+/** The second page has `bootstrap.js`. */
+const GUIDES = ['docs/guides/worker-threads.md', 'docs/guides/worker-snapshots.md'];
+
 /** False before Node.js 22.13. */
 export const HAS_SQLITE = isBuiltin('node:sqlite');
 
@@ -14,7 +17,7 @@ export const HAS_SQLITE = isBuiltin('node:sqlite');
 export function guideProject(): string {
   const directory = userDirectory(['pino']);
   writeFileSync(join(directory, 'package.json'), JSON.stringify({ type: 'module' }));
-  for (const text of readCodeBlocks('docs/guides/worker-threads.md', 'js')) {
+  for (const text of GUIDES.flatMap((guide) => readCodeBlocks(guide, 'js'))) {
     const name = /^\/\/ ([\w-]+\.js)\n/.exec(text)?.[1];
     if (name !== undefined) writeFileSync(join(directory, name), text);
   }

@@ -1,4 +1,4 @@
-/** Runs the example of `docs/guides/worker-threads.md` against the installed package. */
+/** Runs the example of `docs/guides/worker-snapshots.md` against the installed package. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
@@ -8,7 +8,7 @@ import { codeBlocks } from '../documentation/code-blocks.ts';
 
 const run = promisify(execFile);
 
-const GUIDE = 'docs/guides/worker-threads.md';
+const GUIDE = 'docs/guides/worker-snapshots.md';
 
 /** Generous, because it only guards against hangs. */
 const TIMEOUT_MS = 120_000;

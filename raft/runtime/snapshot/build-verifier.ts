@@ -31,7 +31,7 @@ export const NOT_VERIFIED = 'failed to verify the snapshot worker';
 const LIKELY_CAUSES =
   'Likely causes: a library or global is configured only on the main thread; the live FSM is ' +
   'changed outside apply() and restore(); apply() is not deterministic; or restore() loses or ' +
-  'reorders data. See docs/guides/worker-threads.md#verification';
+  'reorders data. See docs/guides/worker-snapshots.md#verification';
 
 /**
  * Compares snapshot builds with the live FSM while that is cheap. A build that is being verified
