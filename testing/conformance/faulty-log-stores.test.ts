@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { RaftError } from '../../internal/raft-error.ts';
@@ -30,7 +30,7 @@ function faulty(change: (store: InmemStore) => Partial<LogStore>): () => LogStor
 class TornStore extends InmemStore {
   override replaceTail(from: number, logs: readonly Log[]): MaybePromise<void> {
     super.deleteRange(from, Number.MAX_SAFE_INTEGER);
-    return sleep(1).then(() => super.storeLogs(logs));
+    return nextTurn().then(() => super.storeLogs(logs));
   }
 }
 
@@ -94,7 +94,7 @@ const faults: Record<string, () => LogStore> = {
   })),
   'lets the caller reuse the array before storeLogs resolves': faulty((store) => ({
     storeLogs: async (logs) => {
-      await sleep(1);
+      await nextTurn();
       store.storeLogs(logs);
     },
   })),
@@ -133,14 +133,14 @@ const faults: Record<string, () => LogStore> = {
   })),
   'keeps entries written while a large deleteRange is in progress': faulty((store) => ({
     async deleteRange(min, max) {
-      await sleep(1);
+      await nextTurn();
       store.deleteRange(min, max);
     },
   })),
   'applies writes in call order, even if they are not awaited': faulty((store) => ({
     async storeLogs(logs) {
       const kept = [...logs];
-      await sleep(1);
+      await nextTurn();
       store.storeLogs(kept);
     },
   })),

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { concatBytes, copyBytes } from '../../internal/bytes.ts';
 import { Configuration } from '../../raft/configuration.ts';
@@ -171,7 +171,7 @@ const faults: Record<string, () => SnapshotStore> = {
     return {
       write(chunk: Uint8Array) {
         writes += 1;
-        const written = sleep(writes === 7 ? 20 : 0).then(() => sink.write(chunk));
+        const written = writes === 7 ? nextTurn().then(() => sink.write(chunk)) : sink.write(chunk);
         last = Promise.all([last, written]);
         return written;
       },

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import type { StableStore, StableWrite } from '../../raft/ports/stable.ts';
@@ -62,7 +62,7 @@ const faults: Record<string, () => StableStore> = {
   'copies the buffers passed to set and returned by get': aliasingStore,
   'applies writes in call order, even if they are not awaited': faulty((store) => ({
     async setUint64(key, value) {
-      await sleep(value === 49 ? 20 : 0);
+      if (value === 49) await nextTurn();
       store.setUint64(key, value);
     },
   })),
