@@ -45,13 +45,16 @@ jobs:
       - run: npm ci
       - run: npm run demo
       - run: npm test
+      - run: npm run test:extras
       # The slow tests that depend most on the operating system's files and sockets.
       - run: >-
           npm run test:slow --
           addons/admin/archive/archive addons/cli/verify addons/gossip/stream-server
           addons/replica/backup/ addons/replica/reset/reset-store addons/replica/start
-          store/lmdb/corrupt-pages store/lmdb/lmdb-check transport/conformance
-          transport/stream/handshake-gate transport/stream/member-credentials
-          transport/stream/tls-options
+          internal/log/ store/lmdb/block-log store/lmdb/corrupt-pages store/lmdb/lmdb-
+          transport/conformance transport/network/hostile transport/network/large-transfers
+          transport/stream/connection-stream transport/stream/handshake-gate
+          transport/stream/member-credentials transport/stream/reconnector
+          transport/stream/tls-options transport/stream/tls-stream-layer worker/bulk-writes
       - run: npx vitest run --project=long addons/replica/backup/
       - run: npm run pack:check

@@ -9,7 +9,7 @@ export const congestionMutants: readonly Mutant[] = [
     find: 'limitBytes(size, data), stallMs)',
     replace: 'limitBytes(size, data), 0)',
     search: 'raft',
-    test: 'transport/network/large-transfers.test.ts',
+    test: 'transport/network/large-transfers.slow.test.ts',
   },
   {
     name: 'install-abandoned-in-outage',
@@ -27,7 +27,7 @@ export const congestionMutants: readonly Mutant[] = [
     find: 'payloadBytes(args)',
     replace: '0',
     search: 'raft',
-    test: 'transport/network/large-transfers.test.ts',
+    test: 'transport/network/large-transfers.slow.test.ts',
   },
   {
     name: 'vote-waits-for-fsm',

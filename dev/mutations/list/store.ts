@@ -40,7 +40,7 @@ export const storeMutants: readonly Mutant[] = [
     find: 'await end;',
     replace: '',
     search: 'raft',
-    test: 'raft/runtime/node-runner.test.ts',
+    test: 'raft/runtime/node-runner.slow.test.ts',
   },
   {
     name: 'recycled-name-not-synced',

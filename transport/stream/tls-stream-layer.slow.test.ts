@@ -410,7 +410,7 @@ it('rejects an untrusted server even with NODE_TLS_REJECT_UNAUTHORIZED=0', async
   const server = await newLayer(await untrustedCA.member());
   const caller = await newLayer();
   vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0');
-  // Node.js warns about the variable, which would look like a problem in the output of `npm test`.
+  // Node.js warns about the variable, which would look like a problem in the output of the tests.
   const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   try {
     await expect(caller.dial(server.addr(), GENEROUS_MS)).rejects.toThrow(/certificate/);
