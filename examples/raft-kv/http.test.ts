@@ -33,3 +33,20 @@ it.each([
   expect(paths).toEqual([...earlierPaths, '/reset']);
   expect(sockets.size).toBe(1);
 });
+
+it('drops its connection to a server that rejects the host name', async () => {
+  const address = await freeAddress();
+  const sockets = new Set();
+  const server = createServer((request, response) => {
+    sockets.add(request.socket);
+    response.writeHead(403).end('expected Host to be one of: kv-1');
+  });
+  onTestFinished(() => void server.close());
+  const { hostname, port } = new URL(`http://${address}`);
+  await once(server.listen(Number(port), hostname), 'listening');
+  const call = () => callPeer(address, '/', {}, signal).catch((error) => error.statusCode);
+  const statuses = [await call(), await call()];
+  // Only a new connection looks up the name again.
+  expect(sockets.size).toBe(2);
+  expect(statuses).toEqual([NOT_APPLIED, NOT_APPLIED]);
+});
