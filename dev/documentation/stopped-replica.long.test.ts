@@ -12,7 +12,6 @@ import { systemClock } from '../../internal/time/clock.ts';
 import { newMux } from '../../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
 import { GENEROUS_MS } from '../fixtures/real-world.ts';
-import { readText } from '../lint/source-tree.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
 import { killChildren, startProgram } from '../processes/cluster/program.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
@@ -55,28 +54,8 @@ const page =
     return { args: [script, 'a'] };
   };
 
-/** The Kubernetes example as a single replica without TLS. */
-const deployed: Service = async (port, directory) => {
-  const env = {
-    CLUSTER: 'cfg',
-    POD_NAME: 'a',
-    PEERS: JSON.stringify({ a: `127.0.0.1:${port}` }),
-    DATA_DIR: join(directory, 'data'),
-  };
-  const program = readText('examples/kubernetes/server.mjs')
-    .replace('process.env', JSON.stringify(env))
-    .replace('0.0.0.0:7400', `127.0.0.1:${port}`)
-    .replace('reloadCredentials();', '')
-    .replace('tls: readCredentials(),', '')
-    .replace("8000, '0.0.0.0'", "0, '127.0.0.1'");
-  const script = join(directory, 'server.mjs');
-  await writeFile(script, program);
-  return { args: [script] };
-};
-
 const SERVICES: Record<string, Service> = {
   'docs/getting-started/quickstart.md': page('docs/getting-started/quickstart.md'),
-  'examples/kubernetes': deployed,
   'docs/guides/discovery.md': page('docs/guides/discovery.md'),
   'docs/guides/browser.md': page('docs/guides/browser.md', 'ts'),
   'examples/kv/server.ts': example('kv', 'node1'),

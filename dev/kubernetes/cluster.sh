@@ -3,7 +3,7 @@
 #
 #   cluster.sh up                     start the cluster, downloading its programs on first use
 #   cluster.sh image NAME DIR CMD...  build a Node.js image that runs CMD with DIR as /app
-#   cluster.sh run CMD...             run CMD on the node, with kubectl and helm on the PATH
+#   cluster.sh run CMD...             run CMD on the node, with kubectl on the PATH
 #   cluster.sh down                   stop the cluster and delete everything but the downloads
 #
 # Requires root, Debian 12 on x64, micromamba, iproute2, nftables, procps, jq and openssl.
@@ -20,7 +20,6 @@ download() (
   mkdir -p "$TOOLS"
   cd "$TOOLS"
   conda_environment kube kubernetes-{server,client}=1.34 etcd coredns
-  conda_environment helm kubernetes-helm=4
   conda_environment node nodejs=24
   apt-get download -qq containerd runc containernetworking-plugins catatonit iptables libip{4,6}tc2
   for package in *.deb; do
@@ -33,7 +32,7 @@ download() (
 
 # No registry is reachable, so this layer stands in for node:24-slim.
 build_base_layer() (
-  programs=(/usr/bin/{sh,cat,chmod,date,env,gzip,ls,mkdir,mv,rm,sleep,sync,tail,tar,xargs})
+  programs=(/usr/bin/{sh,env,sleep,tar,test})
   mkdir -p "$LIVE"/image "$LIVE"/base/{etc,tmp,usr/local,usr/bin}
   cd "$LIVE/base"
   ln -s usr/bin bin
@@ -76,7 +75,7 @@ up() {
   if is_up; then fail "a cluster is already running in $KUBE_STATE: run \"$0 down\" first"; fi
   rm -rf "$LIVE"
   [[ -f $TOOLS/complete ]] || download
-  mkdir -p "$LIVE"/{log,lib,cni,sysctl,pids}
+  mkdir -p "$LIVE"/{log,lib,cni,sysctl}
   build_base_layer
   setsid env -i PATH="$PATH" KUBE_STATE="$KUBE_STATE" \
     unshare --net --mount --pid --uts --ipc --cgroup --mount-proc --kill-child \
@@ -104,7 +103,7 @@ down() {
 run_on_node() {
   is_up || fail "no cluster is running in $KUBE_STATE"
   exec nsenter --target "$(node_pid)" --all --wdns="$PWD" \
-    env no_proxy='*' NO_PROXY='*' KUBE_PID_DIRECTORY="$LIVE/pids" "$@"
+    env no_proxy='*' NO_PROXY='*' KUBE_PROJECT="$LIVE/app" "$@"
 }
 
 case ${1-} in

@@ -1,12 +1,12 @@
 import { defineConfig } from 'vitest/config';
 
-/** Scenarios on the local cluster. They mostly wait for pods and DNS, so several run at once. */
+/** The steps share one deployment on the local cluster, so the run ends at the first failure. */
 export default defineConfig({
   test: {
     include: ['dev/kubernetes/*.test.ts'],
-    maxConcurrency: 4,
-    testTimeout: 25 * 60_000,
-    hookTimeout: 2 * 60_000,
+    bail: 1,
+    testTimeout: 10 * 60_000,
+    hookTimeout: 5 * 60_000,
     reporters: ['verbose'],
   },
 });

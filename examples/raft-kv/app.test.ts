@@ -1,0 +1,77 @@
+import { newRaft } from 'quorate';
+import { newLogger } from 'quorate/observer';
+import { newInmemSnapshotStore } from 'quorate/snapshot';
+import { newInmemStore } from 'quorate/store';
+import { inmemConfig } from 'quorate/testing';
+import { newInmemTransport } from 'quorate/transport';
+import { expect, it, onTestFinished } from 'vitest';
+import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { createApp } from './app.ts';
+import { KeyValueFSM } from './fsm.ts';
+import type { Service } from './service.ts';
+
+const TOKEN = 'secret';
+
+/** Starts an empty server. */
+async function startServer(httpAddress: string, peers: string[], adminToken = TOKEN) {
+  const [fsm, store, logger] = [new KeyValueFSM(), newInmemStore(), newLogger({ level: 'OFF' })];
+  const [raftAddress, transport] = newInmemTransport('');
+  const config = { ...inmemConfig(), localID: httpAddress, logger };
+  const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);
+  const service: Service = {
+    raft,
+    fsm,
+    logger,
+    self: { id: config.localID, httpAddress },
+    raftAddress,
+    peerSockets: new Set(),
+    isStopping: false,
+  };
+  const app = createApp(service, { adminToken, allowedHosts: [], peers }, () => false);
+  onTestFinished(() => app.close().then(() => raft.shutdown()));
+  const { hostname, port } = new URL(`http://${httpAddress}`);
+  await app.listen({ host: hostname, port: Number(port) });
+  return {
+    raft,
+    bootstrap: () =>
+      raft.bootstrapCluster({ servers: [{ id: config.localID, address: raftAddress }] }),
+    init: async (headers: Record<string, string> = { authorization: `Bearer ${adminToken}` }) => {
+      // Unlike a real request, this keeps the space after "Bearer" if the token is empty.
+      const { statusCode, body } = await app.inject({ method: 'POST', url: '/init', headers });
+      return `${statusCode} ${body}`;
+    },
+  };
+}
+
+async function twoAddresses(): Promise<[string, string]> {
+  const [one, other] = [await freeAddress(), await freeAddress()];
+  return one < other ? [one, other] : [other, one];
+}
+
+it.each([
+  ['no token', TOKEN, {}],
+  ['a wrong token', TOKEN, { authorization: 'Bearer secre' }],
+  ['an empty token, if the server has none', '', { authorization: 'Bearer ' }],
+])('refuses a local request to create the cluster with %s', async (_name, token, headers) => {
+  const { raft, init } = await startServer(await freeAddress(), [], token);
+  expect(await init(headers)).toMatch(/^403 /);
+  expect(raft.lastIndex()).toBe(0);
+});
+
+it('creates one cluster if every server is asked at once, and no more afterward', async () => {
+  const [a, b] = await twoAddresses();
+  const [first, second] = [await startServer(a, [b]), await startServer(b, [a])];
+  const replies = await Promise.all([first.init(), second.init()]);
+  expect(replies).toEqual([expect.stringMatching(/^200 /), expect.stringContaining(`only ${a}`)]);
+  expect(second.raft.lastIndex()).toBe(0);
+  expect(await first.init()).toMatch(/^409 /);
+});
+
+it('refuses to create the cluster while another server is down or has data', async () => {
+  const [a, b] = await twoAddresses();
+  const { raft, init } = await startServer(a, [b]);
+  expect(await init()).toMatch(/^409 .*cannot confirm that no cluster exists/);
+  await (await startServer(b, [a])).bootstrap();
+  expect(await init()).toMatch(/^409 .*already belongs to a cluster/);
+  expect(raft.lastIndex()).toBe(0);
+});
