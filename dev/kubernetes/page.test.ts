@@ -119,7 +119,6 @@ it('creates the cluster only on request, and only once', async () => {
   expect(await status()).toMatchObject({ clusterID, health: 'HEALTHY' });
   await run(`kubectl exec kv-0 -- node -e 'fetch("http://kv/ready").then((r) => assert(r.ok))'`);
   services = await get('services --field-selector metadata.name=kv', '.spec.clusterIP');
-  writers.longestWaitMs = 0;
 });
 
 // The cluster's network plugin ignores policies, so this evaluates the selectors instead.
@@ -146,7 +145,7 @@ it('stops restarting at a broken pod, and refuses steps that would cost the quor
   await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow('Stopped:');
   const uids = await podUIDs();
   await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow('Stopped:');
-  await expect(run('POD=kv-1', block('Replace'))).rejects.toThrow('majority');
+  await expect(run('POD=kv-1', block('Replace'))).rejects.toThrow('writes would stop');
   expect(await podUIDs()).toEqual(uids);
   expect(uids.slice(1)).toEqual(others);
   edit(/--broken=/, '--bind=');
