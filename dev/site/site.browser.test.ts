@@ -45,7 +45,7 @@ it.each([
   ['disaster recovery', 'operations/disaster-recovery'],
   ['quorum loss', 'operations/disaster-recovery'],
   ['mTLS', 'operations/tls'],
-  ['readiness probe', 'operations/kubernetes'],
+  ['readiness probe', 'operations/deployment'],
   ['troubleshooting', 'operations/troubleshooting'],
   ['backpressure', 'reference/limits'],
   ['CLI', 'reference/cli'],
