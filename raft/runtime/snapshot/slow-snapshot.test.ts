@@ -92,7 +92,7 @@ async function warningsOf(steps: readonly Step[], options: Options = {}): Promis
 }
 
 describe('a slow persist', () => {
-  const WARNING = expect.stringMatching(/^250 ms: .*persist\(\).*worker-threads\.md/);
+  const WARNING = expect.stringMatching(/^250 ms: .*persist\(\).*worker-snapshots\.md/);
 
   it.each<[string, Step[]]>([
     ['before it writes', [block(250), write]],
@@ -138,7 +138,7 @@ it('leaves no timer behind if a persist outlasts the shutdown', async () => {
 });
 
 it.each([
-  ['an FSM', {}, 'worker-threads.md'],
+  ['an FSM', {}, 'worker-snapshots.md'],
   ['a replica or a typed FSM', { slicer: new TimeSlicer() }, 'immutableItems'],
 ])('gives advice that suits %s after a slow snapshot()', async (_, capabilities, advice) => {
   const warnings = await warningsOf([], { blockedMs: 250, capabilities });
