@@ -51,7 +51,8 @@ jobs:
           npm run test:slow --
           addons/admin/archive/archive addons/cli/verify addons/gossip/stream-server
           addons/replica/backup/ addons/replica/reset/reset-store addons/replica/start
-          internal/log/ store/lmdb/block-log store/lmdb/corrupt-pages store/lmdb/lmdb-
+          internal/log/ raft/core/ raft/runtime/
+          store/lmdb/block-log store/lmdb/corrupt-pages store/lmdb/lmdb-
           transport/conformance transport/network/hostile transport/network/large-transfers
           transport/stream/connection-stream transport/stream/handshake-gate
           transport/stream/member-credentials transport/stream/reconnector
