@@ -8,6 +8,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { createApp } from './app.ts';
 import { KeyValueFSM } from './fsm.ts';
+import { bindAddress } from './options.ts';
 import type { Service } from './service.ts';
 
 const TOKEN = 'secret';
@@ -27,11 +28,12 @@ async function startServer(httpAddress: string, peers: string[], adminToken = TO
     peerSockets: new Set(),
     isStopping: false,
   };
-  const app = createApp(service, { adminToken, allowedHosts: [], peers }, () => false);
+  const app = createApp(service, { adminToken, allowedHosts: ['kv'], peers }, () => false);
   onTestFinished(() => app.close().then(() => raft.shutdown()));
   const { hostname, port } = new URL(`http://${httpAddress}`);
   await app.listen({ host: hostname, port: Number(port) });
   return {
+    app,
     raft,
     bootstrap: () =>
       raft.bootstrapCluster({ servers: [{ id: config.localID, address: raftAddress }] }),
@@ -74,4 +76,16 @@ it('refuses to create the cluster while another server is down or has data', asy
   await (await startServer(b, [a])).bootstrap();
   expect(await init()).toMatch(/^409 .*already belongs to a cluster/);
   expect(raft.lastIndex()).toBe(0);
+});
+
+it('accepts only the host names that it is given', async () => {
+  const { app } = await startServer(await freeAddress(), []);
+  const get = async (host: string) =>
+    (await app.inject({ url: '/status', headers: { host } })).statusCode;
+  expect([await get('kv'), await get('kv-1')]).toEqual([200, 403]);
+});
+
+it('listens on the advertised port of the --bind address', () => {
+  expect(bindAddress('kv-0:8400')).toBe('kv-0:8400');
+  expect(bindAddress('[fd00::1]:8400', '[::]')).toBe('[::]:8400');
 });
