@@ -1,6 +1,6 @@
 // Follows docs/operations/kubernetes.md in order, while clients write through the Service.
 import { execFile } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { afterAll, afterEach, expect, it } from 'vitest';
 import type { Diagnosis } from '../../addons/admin/diagnosis/diagnosis-types.ts';
 import { codeBlocks } from '../documentation/code-blocks.ts';
+import { TestCA } from '../fixtures/certificates.ts';
 import { readText } from '../lint/source-tree.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { Writers } from '../processes/cluster/writers.ts';
@@ -22,13 +23,23 @@ const PODS = ['kv-0', 'kv-1', 'kv-2'];
 /** Makes `healthy` give up after one attempt. */
 const IMPATIENT = 'seq() { echo 1; }';
 
-/** Returns a shell block from the section of an operations page whose heading starts with `title`. */
-function block(title: string, index = 0, page = 'kubernetes'): string {
+/** Returns the section of an operations page whose heading starts with `title`. */
+function section(title: string, page = 'kubernetes'): string {
   const sections = readText(`docs/operations/${page}.md`).split(/^##? /m);
-  const section = sections.find((text) => text.startsWith(title)) ?? '';
-  const found = codeBlocks(page, section)[index];
+  return sections.find((text) => text.startsWith(title)) ?? '';
+}
+
+function block(title: string, index = 0, page = 'kubernetes'): string {
+  const found = codeBlocks(page, section(title, page))[index];
   if (found === undefined) throw new Error(`"${title}" has no block ${index}`);
   return found.text;
+}
+
+/** Returns the command in a section's text that begins with `start`, for the given pod. */
+function inline(title: string, start: string, pod = ''): string {
+  const found = new RegExp(`\`(${start}[^\`]*)\``).exec(section(title))?.[1];
+  if (found === undefined) throw new Error(`"${title}" has no command "${start}"`);
+  return found.replaceAll('POD', pod);
 }
 
 /** What the operator's shell has defined so far. */
@@ -66,6 +77,8 @@ const status = async (): Promise<Diagnosis> => JSON.parse(await run('status --js
 
 /** Step 2 of the recovery. There is no terminal, so `--yes` answers the prompt. */
 const recover = () => block('Recover').replace(/-it (.*)/, '$1 --yes');
+/** Step 3 of the recovery. */
+const resume = () => inline('Recover', APPLY);
 
 async function write(host: string, key: string): Promise<boolean> {
   const response = await fetch(`http://${host}/kv${key}`, {
@@ -145,7 +158,7 @@ it('stops restarting at a broken pod, and refuses steps that would cost the quor
   await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow('Stopped:');
   const uids = await podUIDs();
   await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow('Stopped:');
-  await expect(run('POD=kv-1', block('Replace'))).rejects.toThrow('writes would stop');
+  await expect(run(inline('Replace', 'remove', 'kv-1'))).rejects.toThrow('writes would stop');
   expect(await podUIDs()).toEqual(uids);
   expect(uids.slice(1)).toEqual(others);
   edit(/--broken=/, '--bind=');
@@ -160,35 +173,51 @@ it('restarts every pod', async () => {
 
 it('grows to five servers, and shrinks to three but no further', async () => {
   setSize(5);
-  await run(block('Grow'));
+  await run(inline('Grow', 'healthy'));
   expect((await status()).servers).toHaveLength(5);
-  await run(block('Shrink'));
+  await run(block('Grow or shrink'));
   setSize(3);
   await run(APPLY);
-  await expect(run(block('Shrink'))).rejects.toThrow('Expected replicas to be 5');
+  await expect(run(block('Grow or shrink'))).rejects.toThrow('Expected replicas to be 5');
   expect((await status()).servers).toHaveLength(3);
   expect(await get('pvc', '.metadata.name')).toEqual(PODS.map((pod) => `data-${pod}`));
 });
 
 it('enables TLS', async () => {
-  const [ca, member] = [0, 1].map((index) => block('Create certificates', index, 'tls'));
-  await run(`${ca}${member}`.replaceAll('10.0.0.1', 'kv'));
+  await run(block('Create certificates', 0, 'tls'));
+  // OpenSSL 3.0 cannot backdate a certificate, so a second CA issues one that is due for renewal.
+  const ca = await TestCA.create('backdated', 400, 100);
+  const names = ['server.raft.internal'];
+  const { cert, key } = await ca.member({ names, ageDays: 89, validDays: 1 });
+  appendFileSync(join(KUBE_PROJECT, 'raft-ca.pem'), `${ca.pem}\n`);
+  writeFileSync(join(KUBE_PROJECT, 'kv.pem'), String(cert));
+  writeFileSync(join(KUBE_PROJECT, 'kv-key.pem'), String(key));
   edit(/# (?=- --tls)/g, '');
-  await run(block('Enable TLS'));
+  await run(block('Enable TLS'), block('Enable TLS', 1));
   await expect(run('status')).rejects.toThrow();
-  definitions += /TLS='[^']+'/.exec(block('Enable TLS'))?.[0];
+  definitions += /TLS='[^']+'/.exec(block('Enable TLS', 1))?.[0];
+});
+
+it('renews a certificate that is about to expire', async () => {
+  expect(await status()).toMatchObject({ health: 'AT RISK' });
+  await run(block('Create certificates', 1, 'tls').replaceAll('10.0.0.1', 'kv'));
+  await run(block('Enable TLS'), block('Restart'));
+  expect(await status()).toMatchObject({ health: 'HEALTHY' });
 });
 
 it('replaces a volume', async () => {
   const [before] = (await status()).servers;
-  await run('POD=kv-0', block('Replace'));
+  await run(inline('Replace', 'remove', 'kv-0'));
   expect((await status()).servers.map(({ id }) => id)).not.toContain(before?.id);
 });
 
 it('refuses to recover a cluster that has a quorum', async () => {
   const { clusterID } = await status();
   await expect(run('SURVIVOR=kv-1', recover())).rejects.toThrow('refused:');
-  await run('SURVIVOR=kv-1', block('Recover', 1));
+  await run(resume());
+  const uids = await podUIDs();
+  await run(resume());
+  expect(await podUIDs()).toEqual(uids);
   expect(await status()).toMatchObject({ clusterID });
 });
 
@@ -196,10 +225,10 @@ it('recovers from the loss of two volumes', async () => {
   const { clusterID, leader } = await status();
   // Only the leader is certain to have every acknowledged write.
   const survivor = PODS.find((pod) => leader?.startsWith(pod));
-  const lost = PODS.filter((pod) => pod !== survivor).map((pod) => `pvc/data-${pod} pod/${pod}`);
-  await run(`kubectl delete ${lost.join(' ')}`);
+  const lost = PODS.filter((pod) => pod !== survivor);
+  await Promise.all(lost.map((pod) => run(inline('Recover', 'kubectl delete pvc', pod))));
   await run(`SURVIVOR=${survivor}`, recover());
-  await run(`SURVIVOR=${survivor}`, block('Recover', 1));
+  await run(resume());
   expect((await status()).clusterID).not.toBe(clusterID);
 });
 

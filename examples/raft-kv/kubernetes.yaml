@@ -50,7 +50,8 @@ spec:
   updateStrategy: { type: OnDelete }
   selector: { matchLabels: { app: kv } }
   template:
-    metadata: { labels: { app: kv } }
+    # Recovery from quorum loss changes `mode` and `command`. Keep both, so that this restores them.
+    metadata: { labels: { app: kv, mode: serve } }
     spec:
       automountServiceAccountToken: false
       # A server whose disk hangs must kill itself, which PID 1 cannot do.
@@ -75,7 +76,6 @@ spec:
             - { name: PEERS, value: kv-peers.$(NS).svc.cluster.local }
             - name: QUORATE_ADMIN_TOKEN
               valueFrom: { secretKeyRef: { name: kv-admin, key: token } }
-          # Keep this line: recovery from quorum loss replaces the command, and this restores it.
           command: [node, raft-kv/server.ts]
           args:
             - --name=$(POD)
