@@ -1,4 +1,5 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { fillYoungHeap } from '../internal/gc.ts';
 import { asError } from '../raft/errors.ts';
 import type { Log } from '../raft/ports/log.ts';
 import type { SnapshotSink } from '../raft/ports/snapshot.ts';
@@ -66,7 +67,11 @@ export class StreamServer {
         return (await this.#chunks.next()).value ?? null;
       case 'readEntries': {
         const batch = await this.#batches?.next();
-        return batch === undefined || batch.done ? null : packEntries(batch.value);
+        if (batch === undefined || batch.done) return null;
+        const packed = packEntries(batch.value);
+        // Otherwise, the batches of a long log accumulate and count toward the memory limit.
+        fillYoungHeap(packed.length);
+        return packed;
       }
       case 'write':
         await this.#sink?.write(request.chunk);

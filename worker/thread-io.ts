@@ -5,6 +5,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { Crc64 } from '../internal/checksum/crc64.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import { SYNC_STEP_BYTES } from '../internal/files/bulk-file.ts';
+import { fillYoungHeap } from '../internal/gc.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { assertBytes } from '../internal/validators.ts';
 import { ErrRaftShutdown, hasCode } from '../raft/errors.ts';
@@ -48,7 +49,11 @@ export class StreamClient {
   }
 
   async *readEntries(): AsyncGenerator<Log[]> {
-    for await (const bytes of this.#readAll({ kind: 'readEntries' })) yield unpackEntries(bytes);
+    for await (const bytes of this.#readAll({ kind: 'readEntries' })) {
+      // Otherwise, the batches of a long log accumulate and count toward the memory limit.
+      fillYoungHeap(bytes.length);
+      yield unpackEntries(bytes);
+    }
   }
 
   async write(chunk: Uint8Array): Promise<void> {
