@@ -33,6 +33,16 @@ export interface VerificationLimits {
   readonly firstCheckCommands: number;
 }
 
+/** The failure of a builder that was stopped to keep the process within its memory limit. */
+export class MemoryLimitError extends Error {
+  constructor(limitBytes: number) {
+    const limitMiB = Math.round(limitBytes / 2 ** 20);
+    super(
+      `the worker thread was stopped because the process neared its memory limit of ${limitMiB} MiB`,
+    );
+  }
+}
+
 /**
  * Builds snapshots by replaying the log into a second instance of an FSM. `withSnapshotWorker`
  * implements it with a worker thread, and the simulator without one.
@@ -40,6 +50,11 @@ export interface VerificationLimits {
 export interface SnapshotBuilder {
   /** The reason why the builder is permanently unavailable, or `null` if it can build. */
   readonly failure: Error | null;
+  /**
+   * Resolves once a builder that failed with a {@link MemoryLimitError} has freed its memory, which
+   * a snapshot of the live FSM may need, or once it is closed. Never rejects.
+   */
+  readonly memoryReleased?: Promise<void>;
   /** Replaces the default limits, in tests and in the simulator. */
   readonly verification?: VerificationLimits;
   /**

@@ -22,7 +22,7 @@ async function compareWithRetry(
 
 /** Adds `quorate compare`. */
 export function addCompare({ command, terminal, exit }: Program): void {
-  const description = 'check that all servers have the same state, without pausing writes';
+  const description = 'check that all servers have the same state at one log index';
   withConnectionFlags(
     addSubcommand(command, 'compare <address>', description, 'compare 10.0.0.1:7400'),
   )

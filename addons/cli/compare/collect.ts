@@ -149,7 +149,7 @@ class Collector {
 }
 
 /**
- * Compares the state of all members at one log index, without pausing writes.
+ * Compares the state of all members at one log index.
  *
  * @param waitMs how long a server may take to apply that entry and hash its state
  */

@@ -4,7 +4,7 @@ import { ErrRaftShutdown } from '../../errors.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import { isItemized, type StateItem } from '../../typed/state-item.ts';
 import type { NodeContext } from '../shared/context.ts';
-import { snapshotLiveFSM } from '../snapshot/persist.ts';
+import type { LiveSnapshots } from '../snapshot/live-snapshots.ts';
 import { SnapshotStream } from '../snapshot/snapshot-stream.ts';
 
 /** The FSM's state as items, or as raw bytes if the FSM is not itemized. */
@@ -15,7 +15,8 @@ export interface BarrierReader {
   /** The `extensions` value that identifies the barrier entry. */
   readonly mark: Uint8Array;
   /**
-   * Called once, and must not reject. The FSM keeps applying entries concurrently.
+   * Called once, and must not reject. Commands may be paused until it settles, so it must not wait
+   * for the node.
    *
    * @param state `null` if the FSM has another snapshot open
    */
@@ -25,6 +26,7 @@ export interface BarrierReader {
 /** Takes a snapshot at the barrier that a reader is waiting for. */
 export class BarrierReads {
   readonly #context: NodeContext;
+  readonly #live: LiveSnapshots;
   #reader: BarrierReader | null = null;
   #isReached = false;
   /** The barrier at the end of the current batch. */
@@ -33,8 +35,9 @@ export class BarrierReads {
   #reading: Promise<void> | null = null;
   #isNodeSnapshotOpen = false;
 
-  constructor(context: NodeContext) {
+  constructor(context: NodeContext, live: LiveSnapshots) {
     this.#context = context;
+    this.#live = live;
   }
 
   /** True if {@link capture} must be called before the next batch. */
@@ -100,8 +103,7 @@ export class BarrierReads {
   }
 
   async #snapshot(): Promise<SnapshotStream> {
-    const { dependencies, stopSignal } = this.#context;
-    return new SnapshotStream(await snapshotLiveFSM(dependencies.fsm, stopSignal));
+    return new SnapshotStream(await this.#live.take(this.#context.stopSignal));
   }
 
   async *#partsOf(taken: Promise<SnapshotStream>, reader: BarrierReader): StateParts {

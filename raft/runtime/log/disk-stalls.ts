@@ -17,6 +17,7 @@ export function logStall(logger: Logger, operation: WatchedOperation): void {
     );
     return;
   }
+  if (!Number.isFinite(timeoutMs)) return logger.warn(fields, 'disk operation is stalled');
   logger.warn(
     { ...fields, timeout: formatDuration(timeoutMs) },
     'disk operation is stalled, the node will stop if it times out',

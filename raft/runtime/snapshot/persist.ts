@@ -1,6 +1,5 @@
 import { onAbort } from '../../../internal/abort.ts';
 import { forwardTo } from '../../../internal/forward-to.ts';
-import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { TimeSlices } from '../../../internal/time/time-slicer.ts';
 import { assertBytes } from '../../../internal/validators.ts';
@@ -182,50 +181,9 @@ export async function persistFSM(
   signal?: AbortSignal,
 ): Promise<void> {
   const { snapshot } = await callSnapshot(fsm);
-  await persistAndRelease(sink, snapshot, signal);
-}
-
-async function persistAndRelease(
-  sink: SnapshotSink,
-  snapshot: FSMSnapshot,
-  signal?: AbortSignal,
-): Promise<void> {
   try {
     await persistInto(sink, snapshot, signal);
   } finally {
     await snapshot.release();
   }
-}
-
-/**
- * Calls `snapshot()` on the node's own FSM. The caller must not apply entries until this settles.
- *
- * An FSM with a snapshot builder need not isolate its snapshots from later commands, because the
- * builder applies none during `persist`. Such an FSM is therefore persisted to memory right away,
- * and so is a wrapper around it.
- *
- * @param logger receives a warning if a wrapper keeps the node from using the builder
- */
-export async function snapshotLiveFSM(
-  fsm: FSM,
-  stopSignal: AbortSignal,
-  logger?: Logger,
-): Promise<FSMSnapshot> {
-  const { snapshot, isIsolated, hasBuilder } = await callSnapshot(fsm);
-  if (isIsolated) return snapshot;
-  if (!hasBuilder) {
-    const reason =
-      'the FSM passed to newRaft() wraps the result of withSnapshotWorker(); ' +
-      "add the wrapper inside the module's factory instead";
-    logger?.warn({ reason }, 'snapshot worker bypassed, taking a snapshot on the main thread');
-  }
-
-  const memory = new MemorySink();
-  await persistAndRelease(memory, snapshot, stopSignal);
-  return {
-    async persist(sink) {
-      for (const chunk of memory.chunks) await sink.write(chunk);
-    },
-    release() {},
-  };
 }

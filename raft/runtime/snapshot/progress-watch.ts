@@ -1,5 +1,6 @@
 import { onAbort } from '../../../internal/abort.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
+import type { Watchdog, WatchedOperation } from '../log/watchdog.ts';
 import type { NodeContext } from '../shared/context.ts';
 
 const STUCK_MS = 60_000;
@@ -11,19 +12,28 @@ const TICK_MS = 5000;
 const STUCK =
   'snapshot is making no progress, which blocks later snapshots and log compaction; see ' +
   'docs/operations/troubleshooting.md#snapshots-fail';
+const BLOCKING_CALL = 'snapshot store write, with commands paused';
 
 /** Logs a warning each time a snapshot stops making progress. It never cancels the snapshot. */
 export class ProgressWatch {
+  /** While this returns true, a slow store call is reported as a stalled disk. */
+  isBlockingCommands = (): boolean => false;
+  readonly #watchdog: Watchdog;
+  #blockingCall: WatchedOperation | null = null;
   #idleMs = 0;
   #storeCalls = 0;
   #hasWarned = false;
 
+  private constructor(watchdog: Watchdog) {
+    this.#watchdog = watchdog;
+  }
+
   /** Watches `work` until it settles or the node stops. */
   static async run<T>(
-    { clock, node, stopSignal }: NodeContext,
+    { clock, node, stopSignal, watchdog }: NodeContext,
     work: (watch: ProgressWatch) => T | Promise<T>,
   ): Promise<T> {
-    const watch = new ProgressWatch();
+    const watch = new ProgressWatch(watchdog);
     let timer: TimerHandle | undefined;
     const tick = (): void => {
       timer = clock.setTimer(TICK_MS, tick);
@@ -55,9 +65,20 @@ export class ProgressWatch {
     const settled = (): void => {
       this.#storeCalls -= 1;
       this.progress();
+      this.#watchBlockingCall();
     };
     this.#storeCalls += 1;
+    if (this.#blockingCall === null) this.#watchBlockingCall();
     Promise.resolve(call).then(settled, settled);
     return call;
+  }
+
+  /** Times the oldest pending call. It has no timeout, because stopping could lose the live state. */
+  #watchBlockingCall(): void {
+    if (this.#blockingCall !== null) this.#watchdog.end(this.#blockingCall);
+    const isBlocking = this.#storeCalls > 0 && this.isBlockingCommands();
+    this.#blockingCall = isBlocking
+      ? this.#watchdog.begin(BLOCKING_CALL, Number.POSITIVE_INFINITY, 1)
+      : null;
   }
 }

@@ -36,7 +36,7 @@ export class StateEpoch {
     this.base = base;
   }
 
-  /** Aborted when a restore begins or the node stops. */
+  /** Aborted when a restore is enqueued or the node stops. */
   get signal(): AbortSignal {
     return this.#controller.signal;
   }
@@ -55,6 +55,12 @@ export class StateEpoch {
   end(reason: Error): void {
     this.#controller.abort(reason);
   }
+}
+
+/** The error of a snapshot that a restore has superseded. */
+export function canceledByRestore(): RaftError {
+  const message = 'snapshot canceled because the FSM is restoring another snapshot';
+  return new RaftError('ERR_SNAPSHOT_CANCELLED', message);
 }
 
 /** A snapshot of the FSM, and the last entry in it. */

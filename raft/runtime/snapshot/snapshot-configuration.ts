@@ -3,9 +3,10 @@ import { configurationOf } from '../../core/membership/configuration-entries.ts'
 import type { NewSnapshot } from '../../core/state-parts.ts';
 import { ErrRaftShutdown, hasCode } from '../../errors.ts';
 import type { NodeContext } from '../shared/context.ts';
+import { canceledByRestore } from './snapshot-build.ts';
 
 /** The configuration and the cluster ID that a snapshot contains. */
-type SnapshotConfiguration = Pick<
+export type SnapshotConfiguration = Pick<
   NewSnapshot,
   'configuration' | 'configurationIndex' | 'clusterID'
 >;
@@ -22,6 +23,18 @@ export async function configurationAt(
   });
   if (index >= members.configurationIndex) return members;
   throw snapshotTooEarly(members.configurationIndex, index);
+}
+
+/**
+ * Like {@link configurationAt}, but does not wait for the main loop, which would deadlock while
+ * commands are paused.
+ */
+export function configurationNow({ node }: NodeContext, index: number): SnapshotConfiguration {
+  // The FSM restores the leader's snapshot before the core adopts that snapshot's configuration.
+  if (node.installation?.index === index) throw canceledByRestore();
+  const { committed: configuration, committedIndex: configurationIndex } = node.configurations;
+  if (index < configurationIndex) throw snapshotTooEarly(configurationIndex, index);
+  return { configuration, configurationIndex, clusterID: node.clusterID };
 }
 
 /**
