@@ -7,8 +7,9 @@ import { Readable } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
 import { BroadcastChannel, type Worker } from 'node:worker_threads';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { startReplica } from '../addons/replica/index.ts';
+import { needs } from '../dev/fixtures/needs.ts';
 import { CapturingLogger } from '../dev/fixtures/observer/capturing-logger.ts';
 import { backupMeta } from '../dev/fixtures/runtime.ts';
 import { UNVERIFIED } from '../dev/fixtures/snapshot/test-builder.ts';
@@ -179,6 +180,21 @@ it.each([
   });
   expect(fallbacks().at(-1)).toContain(cause);
   expect(threads).toHaveLength(1);
+});
+
+it('stops the thread near the memory limit, and shuts down before the fallback', async (context) => {
+  needs(context, '/proc');
+  const { raft, fallbacks } = await start(await fileStore());
+  const { error } = await stuckSnapshot(raft, 'spins');
+  const limit = vi.spyOn(process, 'constrainedMemory').mockReturnValue(2 ** 20);
+  onTestFinished(() => limit.mockRestore());
+  const cause = expect.stringContaining('memory limit of 1 MiB');
+  await expect.poll(fallbacks).toEqual([cause]);
+  expect(raft.status().snapshotWorkerFailure).toMatchObject({ summary: cause, detail: cause });
+  await raft.apply(Buffer.from('x'));
+  await raft.shutdown();
+  expect(await error).toBe(ErrRaftShutdown);
+  expect(await readdir(join(directory, 'snapshots'))).toEqual([]);
 });
 
 it('does not replace a thread that exits while idle', async () => {

@@ -28,7 +28,8 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
  *
  * **A build needs memory for a second copy of the state, and applies every command a second time.**
  * The FSM must keep all its state in memory, change that state only through the log and `restore`,
- * and have no side effects.
+ * and have no side effects. On Linux, the node stops the thread if the process reaches 90% of its
+ * memory limit during a build. Commands pause during each snapshot on the main thread.
  *
  * @typeParam T the type of FSM that the module creates
  * @param module the URL or absolute path of a module whose default export is a function that returns

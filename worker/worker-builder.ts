@@ -1,11 +1,17 @@
 import { onAbort } from '../internal/abort.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import type { WorkerThread } from '../internal/worker-thread.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
-import type { SnapshotBuild, SnapshotBuilder } from '../raft/ports/snapshot-builder.ts';
+import {
+  MemoryLimitError,
+  type SnapshotBuild,
+  type SnapshotBuilder,
+} from '../raft/ports/snapshot-builder.ts';
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
 import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
 import { type FileSummary, isWorkerSnapshotSink } from '../snapshot/file/state-file.ts';
+import { MemoryGuard } from './memory-guard.ts';
 import type { BuildTask, ThreadTasks } from './protocol.ts';
 import { StreamServer } from './stream-server.ts';
 
@@ -15,6 +21,7 @@ export const FSM_METHODS = ['apply', 'applyBatch', 'storeConfiguration', 'snapsh
 /** The main thread's side of a snapshot worker: starts builds and serves their requests. */
 export class WorkerBuilder implements SnapshotBuilder {
   readonly #thread: WorkerThread<ThreadTasks>;
+  readonly #memoryGuard: MemoryGuard;
   readonly #fsm: FSM;
   readonly #originalMethods: ReadonlyMap<string, unknown>;
   #replacedMethod: Error | null = null;
@@ -25,6 +32,7 @@ export class WorkerBuilder implements SnapshotBuilder {
    */
   constructor(thread: WorkerThread<ThreadTasks>, fsm: FSM) {
     this.#thread = thread;
+    this.#memoryGuard = new MemoryGuard((reason) => thread.terminate(reason), systemClock);
     this.#fsm = fsm;
     this.#originalMethods = new Map(FSM_METHODS.map((name) => [name, Reflect.get(fsm, name)]));
   }
@@ -32,6 +40,10 @@ export class WorkerBuilder implements SnapshotBuilder {
   get failure(): Error | null {
     this.#replacedMethod ??= this.#findReplacedMethod();
     return this.#thread.failure ?? this.#replacedMethod;
+  }
+
+  get memoryReleased(): Promise<void> {
+    return this.#memoryGuard.released;
   }
 
   /**
@@ -58,6 +70,7 @@ export class WorkerBuilder implements SnapshotBuilder {
   }
 
   close(): Promise<void> {
+    this.#memoryGuard.close();
     return this.#thread.terminate(
       new Error(
         'the worker thread was terminated by an earlier shutdown(); ' +
@@ -79,7 +92,9 @@ export class WorkerBuilder implements SnapshotBuilder {
         sinkID: sink.id(),
         outputPath,
       };
-      const result = await this.#thread.run('build', task, [server.threadPort]);
+      const result = await this.#memoryGuard.watch(
+        this.#thread.run('build', task, [server.threadPort]),
+      );
       if ('restoreError' in result) {
         const cause = result.restoreError;
         throw new RaftError('ERR_FSM_RESTORE', cause.message, { cause });
@@ -88,6 +103,8 @@ export class WorkerBuilder implements SnapshotBuilder {
       const { message, code } = result.outputError;
       throw new SnapshotStoreError(Object.assign(new Error(message), { code }));
     } catch (error) {
+      // piscina rejects the task of a terminated thread without the reason.
+      if (this.#thread.failure instanceof MemoryLimitError) throw this.#thread.failure;
       const { failure } = server;
       if (failure === null) throw error;
       throw failure.kind === 'write' ? new SnapshotStoreError(failure.error) : failure.error;
