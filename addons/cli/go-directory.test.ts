@@ -9,11 +9,13 @@ import { newFileSnapshotStore } from '../../snapshot/index.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { replicatedMap, startReplica } from '../replica/index.ts';
+import { openDirectory } from '../replica/open-directory.ts';
 import { verify } from './verify.ts';
 
 const BOLT_START = Buffer.from('00000000000000000400000000000000edda0ced02000000', 'hex');
+const BOLT_FILE = Buffer.concat([BOLT_START], 4096);
 
-async function directoryWith(file: string, bytes = BOLT_START): Promise<string> {
+async function directoryWith(file: string, bytes = BOLT_FILE): Promise<string> {
   const data = await temporaryDirectory(onTestFinished);
   await mkdir(join(data, 'snapshots'));
   await mkdir(dirname(join(data, file)), { recursive: true });
@@ -67,10 +69,53 @@ it.each([
 );
 
 it('detects Go files by content, not by name', async () => {
-  const data = await directoryWith('raft.db', Buffer.alloc(100, 1));
+  const data = await directoryWith('raft.db', Buffer.alloc(4096, 1));
   await (await newWALStore({ path: join(data, 'raft') })).close();
   expect((await verify(data)).isGood).toBe(true);
 });
+
+// Closing a file releases the application's POSIX locks on it. In these tests, the application's
+// files start like BoltDB files, so a search that opened one would reject the directory.
+it.each(['app.sqlite', 'catalog.db', 'drafts.db', 'state/LOCK'])(
+  'does not open %s once a store exists',
+  async (file) => {
+    const data = await directoryWith(file, Buffer.alloc(0));
+    await (await openDirectory(data)).close();
+    await writeFile(join(data, file), BOLT_FILE);
+    await (await newWALStore(join(data, 'raft'))).close();
+    await newFileSnapshotStore(data, 1);
+    await (await openDirectory(data)).close();
+    expect((await verify(data)).isGood).toBe(true);
+  },
+);
+
+it('does not open a file that is too small to be BoltDB, even for a new store', async () => {
+  const data = await directoryWith('app.pid', BOLT_FILE.subarray(0, -1));
+  await expect(
+    newLMDBStore(join(data, 'raft')).then((store) => store.close()),
+  ).resolves.toBeUndefined();
+});
+
+it('rejects a BoltDB file with any name if no store exists yet', async () => {
+  const data = await directoryWith('votes');
+  for (const start of [
+    () => newLMDBStore(join(data, 'raft')),
+    () => openDirectory(data),
+    () => verify(data),
+  ]) {
+    await expect(start()).rejects.toMatchObject(refusal('votes', 'BoltDB'));
+  }
+});
+
+it.each(['raft.db', 'raft-log.bolt', 'node1-raft.db', 'logs.dat', 'stable.dat'])(
+  'rejects %s next to an existing store',
+  async (file) => {
+    const data = await directoryWith(file, Buffer.alloc(0));
+    await (await newLMDBStore(join(data, 'raft'))).close();
+    await writeFile(join(data, file), BOLT_FILE);
+    await expect(newLMDBStore(join(data, 'raft'))).rejects.toMatchObject(refusal(file, 'BoltDB'));
+  },
+);
 
 it.each([
   ['a', 'b'],

@@ -1,9 +1,9 @@
 import { dirname } from 'node:path';
-import { assertNoGoStoreFiles } from '../../internal/files/go-stores.ts';
 import { printable } from '../../internal/text.ts';
 import { CORRUPTION_ADVICE, DATABASES_RECORD } from '../../raft/internal.ts';
 import { labelAdvice } from '../admin/diagnosis/advice.ts';
 import {
+  assertNotGoDirectory,
   type DataPaths,
   findDataPaths,
   mtimeFingerprint,
@@ -236,11 +236,11 @@ async function readStores(
  *   from a newer release
  */
 export async function verify(directory: string): Promise<VerifyResult> {
-  await assertNoGoStoreFiles(directory);
+  await assertNotGoDirectory(directory);
   const places = await findDataPaths(directory);
   const { stores, unreadable } = places;
   // The Go files may also be in a sibling directory.
-  if (places.snapshots !== null) await assertNoGoStoreFiles(dirname(places.snapshots));
+  if (places.snapshots !== null) await assertNotGoDirectory(dirname(places.snapshots));
   if ((stores.length === 0 || places.snapshots === null) && unreadable.length > 0)
     throw unreadable[0];
   const findings: Finding[] = [];

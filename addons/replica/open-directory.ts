@@ -34,7 +34,7 @@ export async function openDirectory(
   skipPageChecks = false,
 ): Promise<Required<ReplicaStore>> {
   // Check before creating the store, so that nothing is written to a Go server's directory.
-  await assertNoGoStoreFiles(data);
+  await assertNoGoStoreFiles(data, 'usual-names');
   const openLog = () => newWALStore({ path: storePath(data), skipPageChecks });
   const store = await openLog().catch(async (error: unknown) => {
     if (!hasCause(error, ['ERR_STORE_FULL'])) throw error;

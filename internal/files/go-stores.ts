@@ -1,4 +1,10 @@
-/** Detects raft-boltdb and raft-wal files, so that a Go data directory is not treated as empty. */
+/**
+ * Detects raft-boltdb and raft-wal files, so that a Go data directory is not treated as empty.
+ *
+ * A BoltDB file is recognized by its content. However, closing a file releases every POSIX lock
+ * that this process holds on it, such as the lock on the application's own database. The search
+ * therefore opens as few files as it can.
+ */
 
 import { open, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -9,11 +15,18 @@ import { isError } from '../type-guards.ts';
 /** BoltDB's magic number, which follows the first page's header. */
 export const BOLT_MAGIC = 0xed0cdaed;
 const MAGIC_OFFSET = 16;
+/** A new BoltDB file has four pages of at least 1 KiB each. Lock files are smaller. */
+const MIN_BOLT_BYTES = 4096;
+/** The names that Go services give to their Raft stores. It must not match `catalog.db`. */
+const USUAL_NAME = /^((.*[-_.])?raft.*|(logs?|stable)([-_]?store)?|wal-meta)\.(db|dat|bolt)$/;
 const WAL_SEGMENT = /^\d{20}-[0-9a-f]{16}\.wal$/;
 /** LMDB and SQLite files. Never open these: closing one releases this process's locks on it. */
 const LOCKED_BY_OTHERS = /\.mdb$|-(lock|shm|wal|journal)$/;
 /** The sticky bit, which marks shared directories such as /tmp. */
 const STICKY = 0o1000;
+
+/** Which files a search may open. Use `any-name` only where no store exists yet. */
+export type SearchScope = 'usual-names' | 'any-name';
 
 /** True for a raft-wal segment file name. raft-wal keeps its segment list in a BoltDB file. */
 export function isWALSegment(name: string): boolean {
@@ -22,7 +35,8 @@ export function isWALSegment(name: string): boolean {
 
 async function isBoltFile(path: string): Promise<boolean> {
   try {
-    if (!(await stat(path)).isFile()) return false;
+    const stats = await stat(path);
+    if (!stats.isFile() || stats.size < MIN_BOLT_BYTES) return false;
     const file = await open(path, 'r');
     const read = file.read(Buffer.alloc(4), 0, 4, MAGIC_OFFSET).finally(() => file.close());
     return (await read).buffer.readUInt32LE() === BOLT_MAGIC;
@@ -35,17 +49,22 @@ async function isBoltFile(path: string): Promise<boolean> {
 }
 
 /** Finds BoltDB and raft-wal files in a directory and up to `depth` levels below it. */
-export async function findGoFiles(directory: string, depth: number): Promise<string[]> {
+export async function findGoFiles(
+  directory: string,
+  depth: number,
+  scope: SearchScope,
+): Promise<string[]> {
   const entries = await readdir(directory, { withFileTypes: true }).catch(() => []);
   const names = new Set(entries.map(({ name }) => name));
   const found: string[] = [];
   for (const entry of entries) {
     const { name } = entry;
     const path = join(directory, name);
-    if (depth > 0 && !entry.isFile()) found.push(...(await findGoFiles(path, depth - 1)));
+    if (depth > 0 && !entry.isFile()) found.push(...(await findGoFiles(path, depth - 1, scope)));
     if (entry.isDirectory() || LOCKED_BY_OTHERS.test(name)) continue;
     if (names.has(`${name}-shm`) || names.has(`${name}-journal`)) continue;
-    if (isWALSegment(name) || (await isBoltFile(path))) found.push(path);
+    const mayOpen = scope === 'any-name' || USUAL_NAME.test(name);
+    if (isWALSegment(name) || (mayOpen && (await isBoltFile(path)))) found.push(path);
   }
   return found.sort();
 }
@@ -54,16 +73,19 @@ export async function findGoFiles(directory: string, depth: number): Promise<str
 const SEARCH_DEPTH = 1;
 
 /** Finds a BoltDB or raft-wal file at `path`, next to it, in it or in a subdirectory. */
-export async function findGoFileNear(path: string): Promise<string | undefined> {
+export async function findGoFileNear(
+  path: string,
+  scope: SearchScope,
+): Promise<string | undefined> {
   const parent = dirname(resolve(path));
   const isShared = (((await stat(parent).catch(() => null))?.mode ?? 0) & STICKY) !== 0;
   const [file] = (await isBoltFile(path))
     ? [path]
     : [
-        ...(await findGoFiles(path, SEARCH_DEPTH)),
+        ...(await findGoFiles(path, SEARCH_DEPTH, scope)),
         // Where Consul and Nomad keep raft-wal.
-        ...(await findGoFiles(join(path, 'raft', 'wal'), 0)),
-        ...(isShared ? [] : await findGoFiles(parent, 0)),
+        ...(await findGoFiles(join(path, 'raft', 'wal'), 0, scope)),
+        ...(isShared ? [] : await findGoFiles(parent, 0, scope)),
       ];
   return file;
 }
@@ -72,8 +94,8 @@ export async function findGoFileNear(path: string): Promise<string | undefined> 
  * Throws `ERR_STORE_FORMAT` if {@link findGoFileNear} finds a file. A node that ignored it would
  * start without its log and vote.
  */
-export async function assertNoGoStoreFiles(path: string): Promise<void> {
-  const file = await findGoFileNear(path);
+export async function assertNoGoStoreFiles(path: string, scope: SearchScope): Promise<void> {
+  const file = await findGoFileNear(path, scope);
   if (file === undefined) return;
   const kind = /\.wal$|wal-meta\.db$/.test(file) ? 'raft-wal' : 'BoltDB';
   throw new RaftError(

@@ -27,7 +27,7 @@ export async function newFileSnapshotStoreWithLogger(
 ): Promise<FileSnapshotStore> {
   assertString('base', base);
   checkPlatform();
-  await assertNoGoStoreFiles(base);
+  await assertNoGoStoreFiles(base, 'usual-names');
   const init = { fileSystem: nodeFileSystem, logger: logger ?? undefined, workers };
   return FileSnapshotStore.open(base, retain, init);
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Database, Key, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
@@ -197,7 +198,8 @@ export class LMDBEnvironment implements KeyDatabase {
     if (skipPageChecks) newDefaultLogger('raft-store').warn({ path }, SKIPPED_CHECKS_WARNING);
     let lock: DirectoryLock | null = null;
     try {
-      await assertNoGoStoreFiles(path);
+      const isNew = !existsSync(join(path, DATA_FILE));
+      await assertNoGoStoreFiles(path, isNew ? 'any-name' : 'usual-names');
       await checkStoreVersion(path);
       await nodeFileSystem.makeDirectory(path);
       lock = await DirectoryLock.acquire(await realpath(path));

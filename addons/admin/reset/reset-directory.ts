@@ -1,7 +1,6 @@
 import { createReadStream, existsSync } from 'node:fs';
 import { readdir, realpath } from 'node:fs/promises';
 import { dirname, join, relative, resolve, sep } from 'node:path';
-import { assertNoGoStoreFiles } from '../../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { asError } from '../../../raft/internal.ts';
 import {
@@ -20,6 +19,7 @@ import {
 } from '../../../store/internal.ts';
 import {
   ASIDE,
+  assertNotGoDirectory,
   findStores,
   LOST_AND_FOUND,
   NotADataDirectory,
@@ -146,7 +146,7 @@ function resultOf(reason: string, moves: readonly Move[]): ResetResult {
 async function findServerFiles(
   dataDirectory: string,
 ): Promise<{ files: string[]; snapshots: string | null }> {
-  await assertNoGoStoreFiles(dataDirectory);
+  await assertNotGoDirectory(dataDirectory);
   const unreadable: unknown[] = [];
   const files = await findStores(dataDirectory, unreadable);
   const all = (await directoriesContaining(dataDirectory, SNAPSHOTS)).map((path) =>

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { assertNoGoStoreFiles } from '../../../internal/files/go-stores.ts';
 import { codeOf } from '../../../raft/internal.ts';
 import {
   checkStoreVersion,
@@ -83,6 +84,12 @@ export async function findStores(directory: string, unreadable: unknown[]): Prom
   if (stores.length > 0) return stores;
   const marks = await find(directory, WATERMARK_FILE, 'file', unreadable);
   return marks.map((mark) => join(dirname(mark), DATA_FILE));
+}
+
+/** Throws for a Go server's directory. Like startup, it opens few files if a store exists. */
+export async function assertNotGoDirectory(directory: string): Promise<void> {
+  const hasStore = (await findStores(directory, [])).length > 0;
+  await assertNoGoStoreFiles(directory, hasStore ? 'usual-names' : 'any-name');
 }
 
 /**

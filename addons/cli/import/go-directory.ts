@@ -85,7 +85,7 @@ export class GoDirectory {
     if (!(await stat(this.#path).catch(() => null))?.isDirectory()) {
       throw new NotADataDirectory(`expected a directory, got ${this.#path}`);
     }
-    const paths = await findGoFiles(this.#path, GO_DEPTH);
+    const paths = await findGoFiles(this.#path, GO_DEPTH, 'any-name');
     const stores: GoStore[] = [];
     for (const path of paths) {
       if (isWALSegment(basename(path))) {
@@ -132,7 +132,7 @@ export class GoDirectory {
 
   /** Returns the stores' modification times, to detect a running server where locking fails. */
   async modificationTimes(): Promise<string> {
-    const paths = await findGoFiles(this.#path, GO_DEPTH);
+    const paths = await findGoFiles(this.#path, GO_DEPTH, 'any-name');
     // A running server may delete a file between the listing and the stat.
     const timeOf = async (path: string) => (await stat(path).catch(() => null))?.mtimeMs;
     return (await Promise.all(paths.map(timeOf))).join();

@@ -54,7 +54,7 @@ async function checkTarget(from: string, to: string, unfinished: string): Promis
   if ((await lstat(to).catch(nullIfMissing)) !== null) {
     throw new NotADataDirectory(`the target ${to} already exists`);
   }
-  const goFile = await findGoFileNear(to);
+  const goFile = await findGoFileNear(to, 'any-name');
   if (goFile !== undefined) {
     throw new NotADataDirectory(
       `the target ${to} is next to ${goFile}, and a server refuses to start next to a BoltDB or ` +

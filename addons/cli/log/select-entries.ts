@@ -68,7 +68,7 @@ async function* entriesIn(
   onCorruption: CorruptionHandler,
 ): AsyncGenerator<Log, void> {
   const isOurs = (await findStores(directory, [])).length > 0;
-  if (!isOurs && (await findGoFiles(directory, GO_DEPTH)).length > 0) {
+  if (!isOurs && (await findGoFiles(directory, GO_DEPTH, 'any-name')).length > 0) {
     return yield* readGoEntries(directory);
   }
   const { stores } = await findDataPaths(directory);

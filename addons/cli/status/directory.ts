@@ -1,6 +1,5 @@
 import { access, constants, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { assertNoGoStoreFiles } from '../../../internal/files/go-stores.ts';
 import { humanizeDuration } from '../../../internal/text.ts';
 import { codeOf } from '../../../raft/internal.ts';
 import { countRestarts, readFailureFile } from '../../../store/internal.ts';
@@ -9,7 +8,7 @@ import type { Finding, Problem } from '../../admin/diagnosis/diagnosis-types.ts'
 import { failureFinding } from '../../admin/diagnosis/failure-finding.ts';
 import { crashLoop } from '../../admin/diagnosis/resource-findings.ts';
 import { interruptedResets } from '../../admin/reset/reset-directory.ts';
-import { findDataPaths } from '../../admin/stored/data-paths.ts';
+import { assertNotGoDirectory, findDataPaths } from '../../admin/stored/data-paths.ts';
 import { readFailure } from '../read-failure.ts';
 import { readPending, UNFINISHED_RESTORE } from '../read-pending.ts';
 
@@ -61,7 +60,7 @@ async function failureIn(directory: string, stores: readonly string[]): Promise<
 }
 
 async function problemOf(directory: string): Promise<Problem> {
-  await assertNoGoStoreFiles(directory);
+  await assertNotGoDirectory(directory);
   if ((await interruptedResets(directory)).length > 0) {
     const advice = [`run it again: ${cliInvocation('reset', directory)}`];
     return { code: 'unfinished-reset', cause: 'A reset of this directory did not finish.', advice };
