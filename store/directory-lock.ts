@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { FILE_MODE } from '../internal/files/modes.ts';
 import { STAT_INTERVAL_MS, WatchedFile } from '../internal/files/watched-file.ts';
 import { LockedByOtherProcessError, RaftError } from '../internal/raft-error.ts';
+import { openHandle } from './open-handle.ts';
 
 /** The lock file, which also identifies the owner. */
 export const OWNER_FILE = 'owner';
@@ -42,7 +43,7 @@ async function lockOwnerFile(directory: string): Promise<FileHandle> {
   const path = join(directory, OWNER_FILE);
   // Append mode creates the file if needed, without truncating it.
   await (await open(path, 'a', FILE_MODE)).close();
-  const file = await open(path, 'r+');
+  const file = await openHandle(path, 'r+');
   // If `flock` is missing or not permitted, the owner ID still protects the directory.
   if (await lockFile(file).catch(() => true)) return file;
   await file.close();

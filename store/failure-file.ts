@@ -16,6 +16,7 @@ import { type NodeFailure, RESTART_WINDOW_MS } from '../raft/node-status.ts';
 import type { DiskReport } from '../raft/ports/log.ts';
 import { checkStoreVersion } from './data-files.ts';
 import { DirectoryLock } from './directory-lock.ts';
+import { openHandle } from './open-handle.ts';
 
 /** The file in the store directory that records why the node last stopped. */
 export const FAILURE_FILE = 'failure';
@@ -121,7 +122,7 @@ export class FailureFile implements DiskReport {
    */
   static async open(directory: string, isOurs: () => boolean): Promise<FailureFile> {
     const found = await readFailureFile(directory);
-    const handle = await open(
+    const handle = await openHandle(
       join(directory, FAILURE_FILE),
       constants.O_RDWR | constants.O_CREAT,
       FILE_MODE,

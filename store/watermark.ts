@@ -1,10 +1,11 @@
-import { constants, type FileHandle, open, readFile } from 'node:fs/promises';
+import { constants, type FileHandle, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8, utf8ToString } from '../internal/bytes.ts';
 import { FILE_MODE } from '../internal/files/modes.ts';
 import { runDiskOperation } from '../internal/thread-pool.ts';
 import { hasCode } from '../raft/errors.ts';
 import { corrupt, decodeValue, encodeValue } from './entry-codec.ts';
+import { openHandle } from './open-handle.ts';
 import type { SegmentEnd } from './stable-keys.ts';
 
 /** The file in the store directory that holds the {@link Watermark}. */
@@ -75,7 +76,7 @@ export class WatermarkWriter {
 
   /** Opens or creates the file. `found` is the watermark that was read from it. */
   static async open(directory: string, found: Watermark): Promise<WatermarkWriter> {
-    const file = await open(
+    const file = await openHandle(
       join(directory, WATERMARK_FILE),
       constants.O_RDWR | constants.O_CREAT,
       FILE_MODE,

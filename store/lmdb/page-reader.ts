@@ -1,8 +1,9 @@
 import { readSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { PageSet } from '../../internal/files/page-set.ts';
 import type { KeyedRecord } from '../entry-codec.ts';
+import { openHandle } from '../open-handle.ts';
 import {
   decodeName,
   HEADER_BYTES,
@@ -72,7 +73,7 @@ export class PageReader {
 
   /** Opens a data file. Throws `ERR_STORE_CORRUPT` if it is invalid; I/O errors propagate. */
   static async open(path: string): Promise<PageReader> {
-    const file = await open(path, 'r');
+    const file = await openHandle(path, 'r');
     try {
       return new PageReader(path, file, await readMeta(file), (await file.stat()).size);
     } catch (error) {
