@@ -1,3 +1,4 @@
+import Fastify from 'fastify';
 import { newRaft } from 'quorate';
 import { newLogger } from 'quorate/observer';
 import { newInmemSnapshotStore } from 'quorate/snapshot';
@@ -5,10 +6,11 @@ import { newInmemStore } from 'quorate/store';
 import { inmemConfig } from 'quorate/testing';
 import { newInmemTransport } from 'quorate/transport';
 import { expect, it, onTestFinished } from 'vitest';
+import { needs } from '../../dev/fixtures/needs.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { createApp } from './app.ts';
 import { KeyValueFSM } from './fsm.ts';
-import { bindAddress } from './options.ts';
+import { bindAddress, httpListenOptions } from './options.ts';
 import type { Service } from './service.ts';
 
 const TOKEN = 'secret';
@@ -89,3 +91,18 @@ it('listens on the advertised port of the --bind address', () => {
   expect(bindAddress('kv-0:8400')).toBe('kv-0:8400');
   expect(bindAddress('[fd00::1]:8400', '[::]')).toBe('[::]:8400');
 });
+
+it.for([
+  ['[::1]:0', '::'],
+  ['kv-0:0', '::'],
+  ['10.0.0.1:0', '0.0.0.0'],
+] as const)(
+  'serves HTTP for %s on %s with --bind 0.0.0.0',
+  async ([advertised, address], context) => {
+    needs(context, 'IPv6');
+    const app = Fastify();
+    onTestFinished(() => app.close());
+    await app.listen(httpListenOptions(advertised, '0.0.0.0'));
+    expect(app.addresses()).toMatchObject([{ address }]);
+  },
+);

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import type net from 'node:net';
+import net from 'node:net';
 import { RaftError } from '../../internal/raft-error.ts';
 import { quoteAddress } from '../../internal/redact.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
@@ -63,6 +63,15 @@ function advertisedAddress(server: net.Server, advertise: ServerAddress | null):
 }
 
 /**
+ * True if the listener accepts both IPv4 and IPv6. As in Go, that includes `0.0.0.0`. However,
+ * peers that dial an IPv4 address never need IPv6, and a firewall may not cover it.
+ */
+function isDualStack(host: string, advertise: ServerAddress | null): boolean {
+  if (host !== '0.0.0.0') return host === '';
+  return advertise !== null && !net.isIPv4(splitHostPort(advertise).host);
+}
+
+/**
  * Binds `server` to `bindAddr` and resolves with the address to advertise. Closes the server and
  * rejects if that address is not advertisable. Rejects with `ERR_OPEN_FILE_LIMIT` if the file
  * descriptor limit is too low.
@@ -77,7 +86,9 @@ export async function listenOn(
 
   // Without `exclusive`, node:cluster workers would share the port and get each other's requests.
   const where = { port, exclusive: true };
-  await once(server.listen(host === '' ? where : { ...where, host }), 'listening');
+  // Without a host, Node.js listens on `::`, or on `0.0.0.0` if the machine has no IPv6.
+  server.listen(isDualStack(host, advertise) ? where : { ...where, host });
+  await once(server, 'listening');
   try {
     return advertisedAddress(server, advertise);
   } catch (error) {

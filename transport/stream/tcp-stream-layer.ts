@@ -91,7 +91,8 @@ export class TCPStreamLayer implements StreamLayer {
  * a malformed address, `ERR_NOT_ADVERTISABLE` if the advertised address would be a wildcard such as
  * `0.0.0.0`, or `ERR_OPEN_FILE_LIMIT` if the file descriptor limit is too low.
  *
- * @param bindAddr `host:port` or `[ipv6]:port`; port 0 lets the system choose
+ * @param bindAddr `host:port` or `[ipv6]:port`; port 0 lets the system choose. `0.0.0.0` includes
+ *   IPv6, unless `advertise` is an IPv4 address
  * @param advertise the address that peers dial; `null` uses the bound address
  */
 export async function newTCPStreamLayer(
