@@ -12,7 +12,7 @@ import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readIntactTerms } from './runtime/log/read-term-index.ts';
 import { dataLossError, findUsableLog } from './runtime/log/usable-log.ts';
 import { selfOf } from './runtime/shared/node-dependencies.ts';
-import { skippedSnapshots } from './runtime/snapshot/restore-fsm.ts';
+import { assertSnapshotAccess, skippedSnapshots } from './runtime/snapshot/restore-fsm.ts';
 import { readConfigurations } from './runtime/startup/startup.ts';
 
 /**
@@ -54,7 +54,10 @@ async function readLatestConfiguration(
   const { terms: stored } = await readIntactTerms(sources.logs, newest);
   const skipped = await skippedSnapshots(snaps, newest);
   const { terms, loss } = await findUsableLog(stable, stored, newest, skipped);
-  if (loss !== null) throw dataLossError(loss);
+  if (loss !== null) {
+    await assertSnapshotAccess(snaps);
+    throw dataLossError(loss);
+  }
   const { latest } = await readConfigurations(sources, terms, newest);
   return latest;
 }

@@ -16,7 +16,7 @@ export {
   openerOf,
   RESET_MARKER_FILE,
 } from './data-files.ts';
-export { DirectoryLock } from './directory-lock.ts';
+export { DirectoryLock, OWNER_FILE } from './directory-lock.ts';
 export { decodeUint64 } from './entry-codec.ts';
 export {
   countRestarts,

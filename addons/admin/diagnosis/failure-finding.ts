@@ -1,7 +1,7 @@
 import type { NodeFailure } from '../../../index.ts';
 import type { RaftErrorCode } from '../../../internal/raft-error.ts';
 import { RUNBOOKS } from '../runbooks.ts';
-import { ASIDE_ADVICE, cliInvocation, step } from './advice.ts';
+import { ASIDE_ADVICE, cliInvocation, shellQuote, step } from './advice.ts';
 import type { Advice, Finding } from './diagnosis-types.ts';
 
 const CORRUPTION_CODES: ReadonlySet<string> = new Set<RaftErrorCode>([
@@ -12,6 +12,14 @@ const CORRUPTION_CODES: ReadonlySet<string> = new Set<RaftErrorCode>([
   'ERR_STORE_CORRUPT',
   'ERR_STORE_READ',
 ]);
+
+/** How Node.js reports a file that this user may not access. */
+const FILE_ACCESS_DENIED = /EACCES: permission denied, /;
+
+/** The remedy for files that belong to another user, typically after one run as root. */
+export function chownAdvice(directory: string): string {
+  return `as root, run \`chown -R USER ${shellQuote(directory)}\` for the user that runs the server, then start it`;
+}
 
 type Reason = Omit<NodeFailure, 'timeMs'>;
 
@@ -67,6 +75,10 @@ export function knownFailureFinding({
   if (failure.code === 'ERR_REMOVED') {
     const advice = [`leave ${name} stopped: it will rejoin if started`];
     return { code: 'server-removed', id, cause: `${stopped}: it was removed.`, advice };
+  }
+  if (FILE_ACCESS_DENIED.test(failure.detail)) {
+    const cause = `${stopped}: ${failure.detail}.`;
+    return { code: 'permission-denied', id, cause, advice: [chownAdvice(directory)] };
   }
   if (!CORRUPTION_CODES.has(failure.code)) return null;
   const advice: Advice[] = [

@@ -1,11 +1,16 @@
 import { access, constants, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { humanizeDuration } from '../../../internal/text.ts';
-import { codeOf } from '../../../raft/internal.ts';
-import { countRestarts, readFailureFile } from '../../../store/internal.ts';
+import { asError, codeOf } from '../../../raft/internal.ts';
+import {
+  countRestarts,
+  FAILURE_FILE,
+  OWNER_FILE,
+  readFailureFile,
+} from '../../../store/internal.ts';
 import { cliInvocation } from '../../admin/diagnosis/advice.ts';
 import type { Finding, Problem } from '../../admin/diagnosis/diagnosis-types.ts';
-import { failureFinding } from '../../admin/diagnosis/failure-finding.ts';
+import { chownAdvice, failureFinding } from '../../admin/diagnosis/failure-finding.ts';
 import { crashLoop } from '../../admin/diagnosis/resource-findings.ts';
 import { interruptedResets } from '../../admin/reset/reset-directory.ts';
 import { assertNotGoDirectory, findDataPaths } from '../../admin/stored/data-paths.ts';
@@ -26,7 +31,7 @@ async function unwritable(file: string): Promise<Problem | null> {
     advice: [
       code === 'EROFS'
         ? 'remount the disk read-write'
-        : `run the server as the file's owner (UID ${uid})`,
+        : `run the server as the file's owner (UID ${uid}), or change the owner with chown`,
     ],
   };
 }
@@ -53,7 +58,11 @@ async function failureIn(directory: string, stores: readonly string[]): Promise<
   }
   for (const file of stores) {
     const restarts = countRestarts(await readFailureFile(dirname(file)));
-    const problem = (await unwritable(file)) ?? crashLoop({ id: '', restarts, failure });
+    const problem =
+      (await unwritable(file)) ??
+      (await unwritable(join(dirname(file), OWNER_FILE))) ??
+      (await unwritable(join(dirname(file), FAILURE_FILE))) ??
+      crashLoop({ id: '', restarts, failure });
     if (problem !== null) return problem;
   }
   return null;
@@ -66,6 +75,16 @@ async function problemOf(directory: string): Promise<Problem> {
     return { code: 'unfinished-reset', cause: 'A reset of this directory did not finish.', advice };
   }
   const places = await findDataPaths(directory);
+  const denied = places.unreadable.find((error) => codeOf(error) === 'EACCES');
+  if (places.stores.length === 0 && denied !== undefined) {
+    const cause = `This user cannot look for the server's store: ${asError(denied).message}.`;
+    const advice = ['if the server runs as another user, run this command as that user'];
+    return {
+      code: 'permission-denied',
+      cause,
+      advice: [...advice, `otherwise, ${chownAdvice(directory)}`],
+    };
+  }
   const pending = await readPending(places);
   if (pending === UNFINISHED_RESTORE) {
     return { code: 'unfinished-restore', cause: pending.what, advice: pending.advice };

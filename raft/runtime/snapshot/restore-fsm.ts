@@ -190,6 +190,23 @@ function throwIfUnsupported(cause: unknown): void {
 }
 
 /**
+ * Rejects with `ERR_SNAPSHOT_PATH` if this user may not read the newest snapshot, as happens after
+ * one run as root. Call it before reporting that data is lost, because that snapshot may be intact.
+ */
+export async function assertSnapshotAccess(snaps: ReadableSnapshots): Promise<void> {
+  try {
+    const newest = await newestSnapshot(snaps);
+    if (newest !== null) await new ReleasableReader((await snaps.open(newest.id)).reader).release();
+  } catch (cause) {
+    if (!hasCause(cause, ['EACCES', 'EPERM'])) return;
+    const text =
+      `cannot read the newest snapshot: ${asError(cause).message}. Keep the data directory, and ` +
+      'make the user that runs this server the owner of every file in it (chown -R)';
+    throw new RaftError('ERR_SNAPSHOT_PATH', text, { cause });
+  }
+}
+
+/**
  * Restores the FSM from the newest readable snapshot. Returns that snapshot and all older ones, an
  * empty list if the store has none, or null if none is readable. Rejects on a snapshot written by a
  * newer release.

@@ -3,7 +3,11 @@ import { hasCode, wrapError } from '../../errors.ts';
 import { reasonOf } from '../../failure.ts';
 import { newestSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import { RESTORING, readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
-import { type RestoreSources, restoreNewestSnapshot } from '../snapshot/restore-fsm.ts';
+import {
+  assertSnapshotAccess,
+  type RestoreSources,
+  restoreNewestSnapshot,
+} from '../snapshot/restore-fsm.ts';
 
 /** The result of {@link startFsm}. */
 interface StartedFsm {
@@ -40,9 +44,11 @@ export async function startFsm(
     if (cause !== undefined && reasonOf(cause).code === 'ERR_STORE_FULL') {
       throw wrapError('ERR_STORE_FULL', 'not enough disk space to restore a snapshot', cause);
     }
+    await assertSnapshotAccess(snaps);
     throw new RaftError('ERR_STARTUP', 'failed to load any existing snapshots', { cause });
   }
   if (keepsOwnState && snapshots.length === 0) {
+    await assertSnapshotAccess(snaps);
     throw new RaftError(
       'ERR_STATE_CORRUPT',
       'a snapshot restore was interrupted, and the snapshot store is empty: ' +
