@@ -49,6 +49,24 @@ export const replicationMutants: readonly Mutant[] = [
     test: 'raft/core/replication/peer-replies.test.ts',
   },
   {
+    name: 'stale-entries-replicated',
+    title: 'a leader sends the uncommitted entries that Go left before a gap',
+    file: 'raft/core/replication/replication.ts',
+    find: 'isBeforeGap(node, peer.sendIndex)',
+    replace: 'false',
+    search: 'raft',
+    test: 'raft/core/replication/replication.test.ts',
+  },
+  {
+    name: 'trailing-entries-not-compared',
+    title: 'a follower ignores a conflict with the trailing entries that its snapshot covers',
+    file: 'raft/core/validate/committed-entries.ts',
+    find: ' && index < node.terms.firstContiguousIndex',
+    replace: '',
+    search: 'raft',
+    test: 'raft/core/validate/committed-entries.test.ts',
+  },
+  {
     name: 'acknowledged-before-written',
     // Breaks invariant 4: acknowledge only durable entries
     title: 'entries are acknowledged while they are being written',

@@ -21,6 +21,7 @@ import { InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { EffectOf, Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Progress } from '../state-parts.ts';
+import { TermIndex } from '../term-index.ts';
 
 /** Creates a leader of {a, b, c} whose first request to b, the no-op after `log`, is in flight. */
 function leader(options: Parameters<typeof newNode>[0] = {}) {
@@ -364,6 +365,19 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     const gone = { kind: 'entriesUnavailable', peer, epoch: first.epoch } as const;
     const out = stepPeerLoop(node, gone);
     expect(out.list).toMatchObject([{ kind: 'sendSnapshot', peer, epoch: 1 }]);
+  });
+
+  // Go: hashicorp/raft#697
+  it.each([0, 1, 2])('sends no stale entries before a gap to a peer with %i entries', (lastLog) => {
+    const terms = new TermIndex([
+      { first: 1, last: 3, term: 1 },
+      { first: 6, last: 6, term: 1 },
+    ]);
+    const node = Object.assign(newNode(compacted), { terms });
+    const first = requestTo(elect(node).out, peerOf(node, 'b'));
+    completeSend(node, first);
+    const out = appendReplied(node, first, { success: false, lastLog, noRetryBackoff: true });
+    expect(kindsOf(out)).toEqual(['sendSnapshot']);
   });
 
   it('sends entries instead if the peer’s log ends at the snapshot index', () => {

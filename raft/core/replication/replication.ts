@@ -4,6 +4,7 @@ import type { PeerHandler } from '../handler.ts';
 import { lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { Leadership, Progress } from '../state-parts.ts';
 import { FAILURE_WAIT_MS, MAX_FAILURE_SCALE, randomTimeoutMs } from '../timers.ts';
+import { isBeforeGap } from '../validate/committed-entries.ts';
 
 /**
  * Stops replication to a removed server once it has learned that its removal is committed.
@@ -72,7 +73,9 @@ export function replicate(node: NodeState, peer: Progress, out: Effects, isIdle 
   peer.mustSend = false;
   const prevIndex = peer.sendIndex - 1;
   const prevTerm = termOf(node, prevIndex) ?? node.terms.termBefore(peer.sendIndex);
-  const isCompacted = hasEntries && node.terms.termAt(peer.sendIndex) === undefined;
+  const isCompacted =
+    hasEntries &&
+    (node.terms.termAt(peer.sendIndex) === undefined || isBeforeGap(node, peer.sendIndex));
   if (prevTerm === undefined || isCompacted) {
     // The next entries have been compacted.
     sendSnapshot(node, peer, out);

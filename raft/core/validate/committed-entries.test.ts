@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { headerOf, newNode } from '../../../dev/fixtures/core.ts';
-import { InstallSnapshotRequest } from '../../ports/messages.ts';
+import { entry, headerOf, newNode } from '../../../dev/fixtures/core.ts';
+import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { historyConflictError } from './committed-entries.ts';
 
 it.each([
@@ -14,3 +14,10 @@ it.each([
     expect(historyConflictError(node, new InstallSnapshotRequest(fields), 0)?.code).toBe(code);
   },
 );
+
+it('compares the trailing entries that a snapshot covers', () => {
+  const node = newNode({ log: [1, 2, 2, 4], snapshot: { index: 4, term: 4 } });
+  const fields = { rpcHeader: headerOf('b'), term: 5, prevLogEntry: 1, prevLogTerm: 1 };
+  const request = new AppendEntriesRequest({ ...fields, entries: [entry(2, 3)] });
+  expect(historyConflictError(node, request, 0)?.code).toBe('ERR_COMMITTED_CONFLICT');
+});

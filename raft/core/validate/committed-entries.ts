@@ -46,12 +46,16 @@ export function isNewerThanSnapshot(node: NodeState, index: number, term: number
 }
 
 /**
- * Like `termOf`, but treats the entries before a gap as compacted. Go leaves them behind when it
- * installs a snapshot, even if they were never committed (upstream #697).
+ * True if `index` precedes a gap in the log. Go leaves such entries behind when it installs a
+ * snapshot, even if they were never committed (upstream #697), so they count as compacted.
  */
+export function isBeforeGap(node: NodeState, index: number): boolean {
+  return index < node.snapshotIndex && index < node.terms.firstContiguousIndex;
+}
+
+/** Like `termOf`, but treats the entries before a gap as compacted. */
 export function reliableTermOf(node: NodeState, index: number): number | undefined {
-  const isStale = index < node.snapshotIndex && index < node.terms.firstContiguousIndex;
-  return isStale ? undefined : termOf(node, index);
+  return isBeforeGap(node, index) ? undefined : termOf(node, index);
 }
 
 function committedConflict(node: NodeState, request: AppendEntriesRequest): RaftError | null {

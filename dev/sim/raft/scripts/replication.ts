@@ -1,6 +1,7 @@
 import { utf8 } from '../../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import type { RaftNode } from '../../../../raft/node.ts';
+import type { DiskImage } from '../../../../testing/sim/disk/disk-image.ts';
 import { flood, isolate, partition } from '../../../../testing/sim/faults/inject-fault.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
@@ -90,11 +91,7 @@ export function divergeLogs(cluster: SupervisedCluster, random: Random): void {
   const maybeCompact = ({ process, raft }: SimNode): void => {
     if (random.next() < 0.7) process?.deliver(0, () => raft?.snapshot());
   };
-  const floodLeader = (count: number, tag: string): void => {
-    const leader = cluster.newestLeader();
-    if (leader !== undefined) flood(leader, count, tag);
-  };
-  cluster.later(500, () => floodLeader(trailingLogs, 'shared'));
+  cluster.later(500, () => floodLeader(cluster, trailingLogs, 'shared'));
   cluster.later(700, () => {
     const deposed = cluster.newestLeader();
     if (deposed === undefined) return;
@@ -102,7 +99,7 @@ export function divergeLogs(cluster: SupervisedCluster, random: Random): void {
     flood(deposed, randomInteger(random, trailingLogs / 2, trailingLogs), 'orphan');
     // The next leader's log may begin before or after the last matching entry.
     const count = trailingLogs + randomInteger(random, -30, 5);
-    cluster.later(600, () => floodLeader(count, 'fresh'));
+    cluster.later(600, () => floodLeader(cluster, count, 'fresh'));
     cluster.later(750, () => cluster.nodes.forEach(maybeCompact));
     cluster.later(850, () => runOnLeader(cluster, random, (raft) => raft.leadershipTransfer()));
     cluster.later(1100, () => {
@@ -110,6 +107,52 @@ export function divergeLogs(cluster: SupervisedCluster, random: Random): void {
       expectQuickRepair(cluster, deposed);
     });
   });
+}
+
+/**
+ * Gives a deposed leader the log that Go leaves after it installs a snapshot: the uncommitted
+ * entries, a gap, and the entries after the snapshot (hashicorp/raft#697). That server then leads
+ * again, and has to catch up a follower that has been down since before those entries.
+ */
+export function leaveGapInLog(cluster: SupervisedCluster, random: Random): void {
+  const { network, profile, scheduler } = cluster.world;
+  const reinsertEntries = (node: SimNode, old: DiskImage): void => {
+    const { firstIndex, lastIndex, snapshotIndex } = node.disk.durable;
+    if (firstIndex <= old.lastIndex + 1 || lastIndex <= snapshotIndex) {
+      if (scheduler.nowMs < 2600) cluster.later(5, () => reinsertEntries(node, old));
+      return;
+    }
+    cluster.crash(node, 'kill', 1);
+    const image = node.disk.visible.clone();
+    const logs = Array.from({ length: old.lastIndex }, (_, at) => old.entry(at + 1) ?? []).flat();
+    image.apply({ kind: 'store', logs });
+    node.disk.rollBack(image);
+    cluster.later(200, () =>
+      runOnLeader(cluster, random, (raft) =>
+        raft.leadershipTransferToServer(node.id, node.address),
+      ),
+    );
+  };
+  cluster.later(500, () => {
+    const deposed = cluster.newestLeader();
+    const lagging = cluster.nodes.find((node) => node !== deposed);
+    if (deposed === undefined || lagging === undefined) return;
+    cluster.crash(lagging, 'kill', 2500);
+    isolate(cluster, deposed);
+    flood(deposed, randomInteger(random, 5, 30), 'orphan');
+    cluster.later(600, () => floodLeader(cluster, profile.trailingLogs + 40, 'fresh'));
+    cluster.later(850, () => {
+      reinsertEntries(deposed, deposed.disk.durable.clone());
+      runOnLeader(cluster, random, (raft) => raft.snapshot());
+      network.heal();
+    });
+    cluster.later(900, () => floodLeader(cluster, 5, 'later'));
+  });
+}
+
+function floodLeader(cluster: SupervisedCluster, count: number, tag: string): void {
+  const leader = cluster.newestLeader();
+  if (leader !== undefined) flood(leader, count, tag);
 }
 
 /** More rejections than a logarithmic search needs in the logs of `divergeLogs`. */

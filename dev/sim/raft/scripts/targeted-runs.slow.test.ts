@@ -7,6 +7,7 @@ import { PROMOTIONS, RESTORES_ONLY, TRANSFERS } from './targeted-profiles.ts';
 import {
   blockingRestore,
   distantServers,
+  gapsInLogs,
   interruptedRestore,
   longConflicts,
   remoteStores,
@@ -25,6 +26,7 @@ it.each([
   ['keeps its leader on a high-latency network', distantServers],
   ['reports no stall on a store that reads entries one by one', remoteStores],
   ['repairs a long conflict quickly, and without a needless snapshot', longConflicts],
+  ['replicates none of the stale entries before a gap', gapsInLogs],
   ['stays safe while a sole voter adds voters unchecked', uncheckedJoins],
   ['completes a blocking restore without an election', blockingRestore],
   ['completes a blocking restore of durable FSMs', { ...blockingRestore, durableShare: 1 }],

@@ -31,6 +31,7 @@ import { joinTogether, joinUnchecked, orphanChanges, promoteAfterLoss } from './
 import {
   deliverStaleResponses,
   divergeLogs,
+  leaveGapInLog,
   pauseDuringElections,
   slowDownTheLeader,
   writeToNeighbors,
@@ -227,6 +228,8 @@ const replacedChanges = scripted(
 const siblings: TargetedRun = { ...scripted(SIBLINGS, writeToNeighbors), profile: SIBLINGS };
 /** A deposed leader returns with a long conflicting suffix. */
 export const longConflicts = scripted(LONG_CONFLICTS, divergeLogs, 2200);
+/** A server leads with the stale entries that Go leaves before a gap in its log. */
+export const gapsInLogs = scripted({ ...LONG_CONFLICTS, nodes: 5 }, leaveGapInLog, 3800);
 /** A sole voter adds voters without waiting for them. */
 export const uncheckedJoins = scripted(UNCHECKED_JOINS, joinUnchecked);
 /** A healthy network whose round-trip time is close to the leader lease. */
@@ -338,6 +341,7 @@ const weightedRuns: readonly (readonly [number, TargetedRun])[] = [
   [1, { ...uncheckedJoins, faults: [...PARTITION_FAULTS, 'power-loss', 'slow-disk'] }],
   [3, distantServers],
   [6, longConflicts],
+  [2, gapsInLogs],
   [2, blockingRestore],
   [1, varied(blockingRestore, { nodes: 5, readableSinks: false })],
   [1, unannouncedRestore],
