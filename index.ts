@@ -231,6 +231,8 @@ export { readConfigJSON, readPeersJSON } from './store/peers-json.ts';
  * @param trans carries RPCs to and from other nodes; closed by `shutdown()`
  * @returns the running node. Errors:
  * - `ERR_INVALID_CONFIG`: `conf` is invalid
+ * - `ERR_INVALID_ARGUMENT`: a component is invalid, for example because the transport or a
+ *   `withSnapshotWorker` FSM comes from another installed copy of quorate
  * - `ERR_STARTUP`, `ERR_STORE_READ` or the store's own error: a store cannot be read
  * - `ERR_INVALID_STORE_RESULT`: a store returned an invalid result
  * - `ERR_STORE_TIMEOUT`: a store call exceeded `diskTimeout`

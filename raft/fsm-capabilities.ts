@@ -1,4 +1,5 @@
 import { invalidArgument } from '../internal/checks.ts';
+import { otherCopyError } from '../internal/package-copies.ts';
 import type { TimeSlicer } from '../internal/time/time-slicer.ts';
 import type { Databases } from './durable/database.ts';
 import type { FSM } from './ports/fsm.ts';
@@ -40,13 +41,18 @@ const DEFAULTS: FSMCapabilities = {
  */
 const declared = new WeakMap<object, FSMCapabilities>();
 
-/** Grants nothing. Copies and proxies keep this mark, so {@link assertNotWrapped} can detect them. */
-const HAS_BUILDER = Symbol('has a snapshot builder');
+/**
+ * Grants nothing. Copies and proxies keep this mark, so {@link assertNotWrapped} can detect them.
+ * Every copy of quorate uses the same key, and its own value.
+ */
+const HAS_BUILDER = Symbol.for('quorate.hasSnapshotBuilder');
+const THIS_COPY = Symbol('this copy of quorate');
 
 /** Adds to the capabilities of `fsm`. Call it before a node starts with that FSM. */
 export function declareCapabilities(fsm: object, added: Partial<FSMCapabilities>): void {
   declared.set(fsm, { ...capabilitiesOf(fsm), ...added });
-  if (added.builder) Reflect.defineProperty(fsm, HAS_BUILDER, { value: true, enumerable: true });
+  if (added.builder)
+    Reflect.defineProperty(fsm, HAS_BUILDER, { value: THIS_COPY, enumerable: true });
 }
 
 /** Returns what was declared for exactly this object, or else the safe defaults. */
@@ -62,6 +68,7 @@ export function setSliceClock(fsm: object, clock: TimeSlicer['clock']): void {
 
 /** Throws if `machine`, which is about to be wrapped in another FSM, uses a worker thread. */
 export function assertNoWorkerThread(name: string, machine: unknown): void {
+  assertNoForeignBuilder(name, Object(machine));
   const { thread, builder } = capabilitiesOf(machine);
   if (thread !== null) {
     throw invalidArgument(
@@ -82,9 +89,15 @@ export function assertNoWorkerThread(name: string, machine: unknown): void {
  * snapshots may be correct only if no commands are applied while they are written.
  */
 export function assertNotWrapped(fsm: FSM): void {
+  assertNoForeignBuilder('fsm', fsm);
   if (!(HAS_BUILDER in fsm) || capabilitiesOf(fsm).builder !== null) return;
   throw invalidArgument(
     'fsm is a copy or proxy of the result of withSnapshotWorker(), which must be passed directly ' +
       "to newRaft(). Add wrappers inside the module's factory",
   );
+}
+
+/** Throws if another copy of quorate gave `fsm` its builder, which this copy cannot see. */
+function assertNoForeignBuilder(name: string, fsm: object): void {
+  if (HAS_BUILDER in fsm && fsm[HAS_BUILDER] !== THIS_COPY) throw otherCopyError(name);
 }

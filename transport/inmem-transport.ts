@@ -9,6 +9,7 @@ import { assertString } from '../internal/validators.ts';
 import { checkTimeout } from '../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import { ErrPipelineShutdown, ErrTransportShutdown } from '../raft/errors.ts';
+import { SHARED_READ, type SharedRead } from '../raft/ports/log.ts';
 import {
   type AppendEntriesRequest,
   AppendEntriesResponse,
@@ -70,6 +71,8 @@ interface Call {
  * wrong type. Go: `InmemTransport`.
  */
 export class InmemTransport implements LoopbackTransport, WithDisconnectHandler {
+  /** @internal */
+  readonly sharedRead: SharedRead = SHARED_READ;
   readonly #localAddr: ServerAddress;
   readonly #timeoutMs: number;
   readonly #clock: Clock;

@@ -1,3 +1,4 @@
+import { sharedByCopies } from '../../internal/package-copies.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { Configuration } from '../configuration.ts';
 import type { MaybePromise } from './log.ts';
@@ -131,11 +132,14 @@ export function isReadableSnapshotSink(sink: SnapshotSink): sink is ReadableSnap
 
 /**
  * The streams that `createSinkStream` has created for each sink passed to `persist`. A snapshot is
- * incomplete unless all of them have finished.
+ * incomplete unless all of them have finished. An FSM may use another copy of quorate.
  *
  * @internal
  */
-export const sinkStreams = new WeakMap<SnapshotSink, { readonly writableFinished: boolean }[]>();
+export const sinkStreams = sharedByCopies(
+  'sinkStreams',
+  new WeakMap<SnapshotSink, { readonly writableFinished: boolean }[]>(),
+);
 
 /**
  * The snapshot that `FSM.restore` receives: its bytes, and its position in the log (§7). Go passes

@@ -118,7 +118,10 @@ export interface Transport {
    * No Go equivalent.
    */
   readonly certificateWarning?: Date | undefined;
-  /** @internal The argument for a consumer whose entries may share memory. */
+  /**
+   * @internal The argument for a consumer whose entries may share memory. It also identifies the
+   * copy of quorate that created a built-in transport.
+   */
   readonly sharedRead?: SharedRead | undefined;
   /** Returns the channel of incoming requests, the same on every call. Go: `Transport.Consumer`. */
   consumer(): Channel<RPC>;

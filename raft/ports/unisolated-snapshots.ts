@@ -3,21 +3,22 @@
  * `persist` has finished. A hand-written wrapper hides such an FSM from the node, but it still calls
  * the FSM's `snapshot()`. This module detects that call, whatever the wrapper does with its result.
  */
+import { sharedByCopies } from '../../internal/package-copies.ts';
 import { capabilitiesOf } from '../fsm-capabilities.ts';
 import { checkSnapshot, type FSM, type FSMSnapshot } from './fsm.ts';
 
 /**
  * Counts the calls to a watched `snapshot()` that did not come directly from a node. All nodes
  * share this counter. That is safe: at worst, a node sees another node's call and pauses its own
- * commands unnecessarily.
+ * commands unnecessarily. The wrapped FSM may come from another copy of quorate.
  */
-let indirectCalls = 0;
+const indirectCalls = sharedByCopies('indirectSnapshotCalls', { count: 0 });
 
 /** Makes calls to `fsm.snapshot()` visible to {@link callSnapshot}. `fsm` must be extensible. */
 export function watchSnapshotCalls(fsm: FSM): void {
   const original = fsm.snapshot;
   function snapshot(this: FSM): ReturnType<FSM['snapshot']> {
-    indirectCalls += 1;
+    indirectCalls.count += 1;
     return original.call(this);
   }
   Object.defineProperty(fsm, 'snapshot', { value: snapshot, writable: true, configurable: true });
@@ -27,10 +28,10 @@ export function watchSnapshotCalls(fsm: FSM): void {
 export async function callSnapshot(
   fsm: FSM,
 ): Promise<{ snapshot: FSMSnapshot; isIsolated: boolean; hasBuilder: boolean }> {
-  const before = indirectCalls;
+  const before = indirectCalls.count;
   const result = fsm.snapshot();
   const hasBuilder = capabilitiesOf(fsm).builder !== null;
-  if (hasBuilder) indirectCalls = before;
+  if (hasBuilder) indirectCalls.count = before;
   const snapshot = checkSnapshot(await result);
-  return { snapshot, hasBuilder, isIsolated: !hasBuilder && indirectCalls === before };
+  return { snapshot, hasBuilder, isIsolated: !hasBuilder && indirectCalls.count === before };
 }
