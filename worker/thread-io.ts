@@ -10,6 +10,7 @@ import { RaftError } from '../internal/raft-error.ts';
 import { assertBytes } from '../internal/validators.ts';
 import { ErrRaftShutdown, hasCode } from '../raft/errors.ts';
 import type { Log } from '../raft/ports/log.ts';
+import { ChunkBuffer } from '../snapshot/chunk-buffer.ts';
 import { CHUNK_BYTES } from '../snapshot/file/file-snapshot-reader.ts';
 import type { FileSummary } from '../snapshot/file/state-file.ts';
 import { decodeValue } from './cloned-values.ts';
@@ -100,8 +101,7 @@ export class StreamClient {
 /** Collects an FSM's writes into chunks, because each write to another thread is a round trip. */
 export class BufferedWriter {
   readonly #writeChunk: (chunk: Uint8Array) => Promise<void>;
-  readonly #buffer = new Uint8Array(CHUNK_BYTES);
-  #bufferedBytes = 0;
+  readonly #buffer = new ChunkBuffer(CHUNK_BYTES);
   #isWritingChunk = false;
   /** Orders writes that the FSM does not await. After one write fails, all later ones fail. */
   #last: Promise<unknown> = Promise.resolve();
@@ -112,12 +112,12 @@ export class BufferedWriter {
   }
 
   write(chunk: Uint8Array): Promise<number> {
-    return this.#enqueue(() => this.#append(assertBytes('chunk', chunk)));
+    return this.#enqueue(this.#buffer.append(assertBytes('chunk', chunk)), chunk.length);
   }
 
   /** Passes on the data of all earlier writes. */
-  flush(): Promise<void> {
-    return this.#enqueue(() => this.#flush());
+  async flush(): Promise<void> {
+    await this.#enqueue([this.#buffer.take()], 0);
   }
 
   /** Flushes in the background, unless that would only split the chunks of a busy writer. */
@@ -131,29 +131,20 @@ export class BufferedWriter {
     await this.#last.catch(() => {});
   }
 
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work);
+  /** Resolves with `sizeBytes` once `blocks` have been passed on. */
+  #enqueue(blocks: Iterable<Uint8Array> | null, sizeBytes: number): Promise<number> {
+    const result = this.#last.then(async () => {
+      if (blocks === null) return sizeBytes;
+      for (const block of blocks) {
+        this.#isWritingChunk = true;
+        if (block.length > 0) await this.#writeChunk(block);
+        this.#isWritingChunk = false;
+        this.#buffer.release(block);
+      }
+      return sizeBytes;
+    });
     this.#last = result;
     return result;
-  }
-
-  async #append(chunk: Uint8Array): Promise<number> {
-    for (let offset = 0; offset < chunk.length; ) {
-      const part = chunk.subarray(offset, offset + CHUNK_BYTES - this.#bufferedBytes);
-      this.#buffer.set(part, this.#bufferedBytes);
-      this.#bufferedBytes += part.length;
-      offset += part.length;
-      if (this.#bufferedBytes === CHUNK_BYTES) await this.#flush();
-    }
-    return chunk.length;
-  }
-
-  async #flush(): Promise<void> {
-    if (this.#bufferedBytes === 0) return;
-    this.#isWritingChunk = true;
-    await this.#writeChunk(this.#buffer.subarray(0, this.#bufferedBytes));
-    this.#isWritingChunk = false;
-    this.#bufferedBytes = 0;
   }
 }
 

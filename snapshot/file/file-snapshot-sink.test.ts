@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
@@ -9,6 +9,7 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
 import { FileSnapshotStore } from './file-snapshot-store.ts';
+import { newFileSnapshotStoreWithLogger } from './new-file-snapshot-store.ts';
 
 let root = '';
 let base = '';
@@ -294,6 +295,20 @@ it('lets the caller reuse a chunk as soon as write() resolves', async () => {
   const read: Uint8Array[] = [];
   for await (const chunk of reader) read.push(chunk);
   expect(Buffer.concat(read).equals(bytes)).toBe(true);
+});
+
+it.each(['read', 'writeInWorkerThread'])('stores nothing of a write after %s()', async (call) => {
+  const store = await newFileSnapshotStoreWithLogger(base, 1, silentLogger);
+  const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
+  const summary = { sizeBytes: 0, crc: new Uint8Array(8) };
+  const ending =
+    call === 'read'
+      ? sink.read().then(({ reader }) => reader.close())
+      : sink.writeInWorkerThread(async () => summary);
+  await expect(sink.write(utf8('late'))).rejects.toMatchObject({ code: 'ERR_SNAPSHOT_CLOSED' });
+  await ending;
+  await sink.close();
+  expect(await readFile(join(base, 'snapshots', sink.id(), 'state.bin'), 'utf8')).toBe('');
 });
 
 it('returns the same result from a second close()', async () => {

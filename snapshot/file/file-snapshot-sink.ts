@@ -12,6 +12,7 @@ import type {
   ReadableSnapshotSink,
   SnapshotMeta,
 } from '../../raft/ports/snapshot.ts';
+import { ChunkBuffer } from '../chunk-buffer.ts';
 import { CHUNK_BYTES, FileSnapshotReader } from './file-snapshot-reader.ts';
 import { encodeSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { StateFile, WorkerSnapshotSink, WriteStateFile } from './state-file.ts';
@@ -44,10 +45,7 @@ interface FileSnapshotSinkInit {
 export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSink {
   readonly #init: FileSnapshotSinkInit;
   readonly #checksum = new Crc64();
-  #buffer: Uint8Array;
-  /** The second buffer, which the disk may be writing. */
-  #spare: Uint8Array;
-  #bufferedBytes = 0;
+  readonly #buffer: ChunkBuffer;
   /** The in-flight write. Never rejects; errors are stored in `#failure`. */
   #writing: Promise<void> = Promise.resolve();
   #sizeBytes = 0;
@@ -62,15 +60,14 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   /** @internal Created by the store. */
   constructor(init: FileSnapshotSinkInit) {
     this.#init = init;
-    const { chunkBytes = CHUNK_BYTES } = init;
-    this.#buffer = new Uint8Array(chunkBytes);
-    this.#spare = new Uint8Array(chunkBytes);
+    this.#buffer = new ChunkBuffer(init.chunkBytes ?? CHUNK_BYTES);
   }
 
   /**
-   * Appends `chunk` to the snapshot and resolves with its length. The caller can then reuse the
-   * buffer, although the disk write may still be in progress. The sink syncs the file in small
-   * steps, and this call waits whenever the disk falls behind. Go: `FileSnapshotSink.Write`.
+   * Appends `chunk` to the snapshot and resolves with its length, although the disk write may still
+   * be in progress. The sink syncs the file in small steps, and this call waits whenever the disk
+   * falls behind. The caller may reuse a chunk of up to 4 MiB immediately, and a larger one once
+   * the call has resolved. Go: `FileSnapshotSink.Write`.
    *
    * An I/O error may surface in this call, a later one or `close()`; the snapshot must then be
    * canceled. Rejects with `ERR_SNAPSHOT_CLOSED` after `close()` or `cancel()`, and with
@@ -82,7 +79,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
       const text = `chunk must be a Uint8Array, got ${typeof chunk}`;
       return Promise.reject(invalidArgument(text));
     }
-    return this.#enqueue(() => this.#append(chunk));
+    const { length } = chunk;
+    const blocks = this.#buffer.append(chunk);
+    return this.#enqueue(() => this.#append(blocks, length));
   }
 
   /**
@@ -107,7 +106,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
    */
   read(): Promise<OpenSnapshot<ClosableReader>> {
     if (this.#outcome !== null) return Promise.reject(this.#closedError());
-    return this.#enqueue(() => this.#open());
+    // Take the last block now, so that a later write, which will be rejected, cannot add to it.
+    const lastBlock = this.#buffer.take();
+    return this.#enqueue(() => this.#open(lastBlock));
   }
 
   /**
@@ -143,7 +144,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
 
   async #delegateWrite(write: WriteStateFile): Promise<boolean> {
     const { pathForWorkers: path } = this.#init;
-    if (path === null || this.#sizeBytes + this.#bufferedBytes > 0) return false;
+    if (path === null || this.#sizeBytes > 0) return false;
     if (this.#failure !== null || this.#written !== null)
       throw this.#failure ?? this.#closedError();
     try {
@@ -162,33 +163,32 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     return done;
   }
 
-  async #append(chunk: Uint8Array): Promise<number> {
+  async #append(blocks: Iterable<Uint8Array> | null, sizeBytes: number): Promise<number> {
     if (this.#written !== null || this.#finished !== null) throw this.#closedError();
-    for (let offset = 0; offset < chunk.length; ) {
-      const room = this.#buffer.length - this.#bufferedBytes;
-      const part = chunk.subarray(offset, offset + room);
-      this.#buffer.set(part, this.#bufferedBytes);
-      this.#bufferedBytes += part.length;
-      offset += part.length;
-      if (part.length === room) await this.#flush();
+    this.#sizeBytes += sizeBytes;
+    if (blocks === null) return sizeBytes;
+    try {
+      for (const block of blocks) await this.#flush(block);
+    } catch (thrown) {
+      this.#failure ??= asError(thrown);
+      throw thrown;
     }
-    return chunk.length;
+    return sizeBytes;
   }
 
   /**
-   * Starts writing the buffer once the previous write completes, and swaps buffers so that appends
-   * can continue. A failed write leaves the file contents unknown, so the first failure is final.
+   * Starts writing `block` once the previous write completes, so that appends can continue. A
+   * failed write leaves the file contents unknown, so the first failure is final.
    */
-  async #flush(): Promise<void> {
+  async #flush(block: Uint8Array): Promise<void> {
     await this.#drain();
-    const bytes = this.#buffer.subarray(0, this.#bufferedBytes);
-    this.#writing = this.#init.stateFile.write(bytes).catch((thrown: unknown) => {
-      this.#failure ??= asError(thrown);
-    });
-    [this.#buffer, this.#spare] = [this.#spare, this.#buffer];
-    this.#sizeBytes += bytes.length;
-    this.#bufferedBytes = 0;
-    this.#checksum.update(bytes);
+    this.#writing = this.#init.stateFile.write(block).then(
+      () => this.#buffer.release(block),
+      (thrown: unknown) => {
+        this.#failure ??= asError(thrown);
+      },
+    );
+    this.#checksum.update(block);
   }
 
   /** Resolves when all writes are done; rejects if one has failed. */
@@ -197,9 +197,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     if (this.#failure !== null) throw this.#failure;
   }
 
-  async #open(): Promise<OpenSnapshot<ClosableReader>> {
+  async #open(lastBlock: Uint8Array): Promise<OpenSnapshot<ClosableReader>> {
     const { fileSystem, meta, temporaryDirectory, chunkBytes } = this.#init;
-    await this.#finishStateFile();
+    await this.#finishStateFile(lastBlock);
     const { sizeBytes, crc } = this.#fileSummary();
     const file = await fileSystem.open(fileSystem.join(temporaryDirectory, 'state.bin'));
     return {
@@ -211,7 +211,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   async #complete(): Promise<void> {
     const { fileSystem, temporaryDirectory, finalDirectory, parentDirectory, onDurable } =
       this.#init;
-    await this.#step('failed to finalize snapshot', () => this.#finishStateFile());
+    await this.#step('failed to finalize snapshot', () =>
+      this.#finishStateFile(this.#buffer.take()),
+    );
     await this.#step('failed to write metadata', () => this.#writeMeta());
     await this.#step('failed to move snapshot into place', async () => {
       await fileSystem.syncDirectory(temporaryDirectory);
@@ -233,15 +235,15 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     }
   }
 
-  #finishStateFile(): Promise<void> {
-    this.#finished ??= this.#syncStateFile();
+  #finishStateFile(lastBlock: Uint8Array): Promise<void> {
+    this.#finished ??= this.#syncStateFile(lastBlock);
     return this.#finished;
   }
 
-  async #syncStateFile(): Promise<void> {
+  async #syncStateFile(lastBlock: Uint8Array): Promise<void> {
     const { stateFile } = this.#init;
     try {
-      await this.#flush();
+      if (this.#written === null) await this.#flush(lastBlock);
       await this.#drain();
       await stateFile.sync();
     } finally {
