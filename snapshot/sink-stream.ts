@@ -1,9 +1,7 @@
 import { Writable } from 'node:stream';
+import { callbackify } from 'node:util';
 import { checkMethods } from '../internal/checks.ts';
-import { isBytes } from '../internal/type-guards.ts';
-import { asError } from '../raft/errors.ts';
 import { type SnapshotSink, sinkStreams } from '../raft/ports/snapshot.ts';
-import { MAX_COPIED_BYTES } from './chunk-buffer.ts';
 
 /**
  * Returns a Node.js `Writable` that writes to `sink`, for use with `pipeline()`. This is the
@@ -12,9 +10,6 @@ import { MAX_COPIED_BYTES } from './chunk-buffer.ts';
  * The stream accepts bytes and strings, applies the sink's backpressure, and fails with the error
  * of a failed `sink.write()`. It never closes or cancels the sink: Raft does that when `persist`
  * settles, so `persist` must return or await the pipeline. Otherwise the snapshot fails.
- *
- * With a built-in sink, you may reuse a chunk of up to 4 MiB as soon as the stream's `write()`
- * returns. As with any `Writable`, leave a larger chunk unchanged until its callback is called.
  *
  * @param sink any snapshot sink; throws `ERR_INVALID_ARGUMENT` if it has no `write` method
  *
@@ -34,24 +29,12 @@ import { MAX_COPIED_BYTES } from './chunk-buffer.ts';
  */
 export function createSinkStream(sink: SnapshotSink): Writable {
   checkMethods('sink', sink, ['write']);
-  async function write(chunk: Buffer, _encoding: string, done: (error?: Error) => void) {
-    try {
-      // Pass a plain view: a sink may copy with slice(), which does not copy a Buffer.
-      await sink.write(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
-    } catch (thrown) {
-      // A stream would mistake a falsy rejection reason for success.
-      return done(asError(thrown));
-    }
-    done();
-  }
-  const stream = new Writable({ write });
-  // A busy or corked Writable queues the caller's chunk itself, so the sink would copy it too late.
-  stream.write = (chunk: unknown, ...rest: unknown[]): boolean => {
-    const isQueued = stream.writableLength > 0 || stream.writableCorked > 0;
-    const mustCopy = isQueued && isBytes(chunk) && chunk.length <= MAX_COPIED_BYTES;
-    const args = [mustCopy ? Buffer.from(chunk) : chunk, ...rest];
-    return Reflect.apply(Writable.prototype.write, stream, args);
-  };
+  // callbackify wraps a falsy rejection reason, which a stream would mistake for success.
+  const write = callbackify(async (chunk: Buffer) => {
+    // Pass a plain view: a sink may copy with slice(), which does not copy a Buffer.
+    await sink.write(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
+  });
+  const stream = new Writable({ write: (chunk, _encoding, callback) => write(chunk, callback) });
   const streams = sinkStreams.get(sink);
   if (streams !== undefined) {
     streams.push(stream);

@@ -78,7 +78,11 @@ export function knownFailureFinding({
   }
   if (FILE_ACCESS_DENIED.test(failure.detail)) {
     const cause = `${stopped}: ${failure.detail}.`;
-    return { code: 'permission-denied', id, cause, advice: [chownAdvice(directory)] };
+    const advice = [
+      `if that path is in the data directory: ${chownAdvice(directory)}`,
+      "otherwise, give the server's user access to that path, then start it",
+    ];
+    return { code: 'permission-denied', id, cause, advice };
   }
   if (!CORRUPTION_CODES.has(failure.code)) return null;
   const advice: Advice[] = [

@@ -33,7 +33,7 @@ it.each(['ERR_SNAPSHOT_PATH', 'ERR_STORE_READ'] as const)(
     expect(await directoryFinding(data)).toMatchObject({
       code: 'permission-denied',
       cause: expect.stringContaining(denied.message),
-      advice: [expect.stringContaining('chown -R')],
+      advice: [expect.stringContaining('chown -R'), expect.stringContaining('otherwise')],
     });
   },
 );
