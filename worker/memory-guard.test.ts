@@ -4,29 +4,25 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { needs } from '../dev/fixtures/needs.ts';
 import { VirtualTime } from '../dev/fixtures/runtime.ts';
 import { newDeferred } from '../internal/deferred.ts';
-import { MemoryGuard, readMemory } from './memory-guard.ts';
+import { readMemory, watchMemory } from './memory-guard.ts';
 
 const LIMIT_BYTES = 600 * 2 ** 20;
 
-/** Watches a build whose thread takes a second to stop. A `null` share has no reading. */
+/** Watches a build. A `null` share has no reading. */
 function startBuild(share: number | null) {
   const time = new VirtualTime();
   const memory = { share };
   const build = newDeferred<void>();
-  const terminate = vi.fn((reason: Error) => {
-    build.reject(reason);
-    return time.clock.sleep(1000);
-  });
-  const guard = new MemoryGuard(terminate, time.clock, () =>
+  const terminate = vi.fn(build.reject);
+  const read = () =>
     memory.share === null
       ? null
-      : { usedBytes: memory.share * LIMIT_BYTES, limitBytes: LIMIT_BYTES },
-  );
-  const outcome = guard.watch(build.promise).catch((error: unknown) => error);
-  return { time, memory, build, terminate, guard, outcome };
+      : { usedBytes: memory.share * LIMIT_BYTES, limitBytes: LIMIT_BYTES };
+  const outcome = watchMemory(build.promise, terminate, time.clock, read).catch(String);
+  return { time, memory, build, terminate, outcome };
 }
 
-describe('MemoryGuard', () => {
+describe('watchMemory', () => {
   it('stops the thread once when the process reaches 90% of its limit', async () => {
     const { time, memory, terminate, outcome } = startBuild(0.89);
     await time.pass(1000);
@@ -34,7 +30,7 @@ describe('MemoryGuard', () => {
     memory.share = 0.9;
     await time.pass(100);
     expect(terminate).toHaveBeenCalledOnce();
-    expect(String(await outcome)).toContain('memory limit of 600 MiB');
+    expect(await outcome).toContain('memory limit of 600 MiB');
   });
 
   it('keeps watching after a reading has failed', async () => {
@@ -47,31 +43,12 @@ describe('MemoryGuard', () => {
   });
 
   it('keeps an idle thread, whatever the process uses', async () => {
-    const { time, memory, build, terminate, guard, outcome } = startBuild(0.5);
+    const { time, memory, build, terminate, outcome } = startBuild(0.5);
     build.resolve();
     await outcome;
     memory.share = 1;
     await time.pass(100);
     expect(terminate).not.toHaveBeenCalled();
-    await guard.released;
-  });
-
-  it('allows 10 seconds after the thread has stopped for its heap to be freed', async () => {
-    const { time, guard } = startBuild(1);
-    await time.pass(100);
-    const onReleased = vi.fn();
-    void guard.released.then(onReleased);
-    await time.pass(10_800);
-    expect(onReleased).not.toHaveBeenCalled();
-    await time.pass(200);
-    expect(onReleased).toHaveBeenCalled();
-  });
-
-  it('ends that wait when it is closed', async () => {
-    const { time, guard } = startBuild(1);
-    await time.pass(2000);
-    guard.close();
-    await time.result(guard.released, 10);
   });
 });
 

@@ -1,18 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import process from 'node:process';
-import type { Clock } from '../internal/time/clock.ts';
-import { sleep } from '../internal/time/wait.ts';
+import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { MemoryLimitError } from '../raft/ports/snapshot-builder.ts';
 
 const POLL_MS = 10;
 /** The rest is for the kernel, and for what the thread allocates until it has stopped. */
 const MAX_SHARE = 0.9;
-/** Node.js 24 and 26 keep the heap of a stopped thread for at least 8 seconds. */
-const RELEASE_MS = 10_000;
 
 /** A reading of the process's memory. */
-export interface MemoryReading {
+interface MemoryReading {
   readonly usedBytes: number;
   readonly limitBytes: number;
 }
@@ -32,46 +29,23 @@ export function readMemory(): MemoryReading | null {
   }
 }
 
-/** Stops a snapshot worker's thread before the kernel kills the process for exceeding its limit. */
-export class MemoryGuard {
-  /** See `SnapshotBuilder.memoryReleased`. */
-  released: Promise<void> = Promise.resolve();
-  readonly #terminate: (reason: Error) => Promise<void>;
-  readonly #clock: Clock;
-  readonly #read: () => MemoryReading | null;
-  readonly #closed = new AbortController();
-
-  constructor(terminate: (reason: Error) => Promise<void>, clock: Clock, read = readMemory) {
-    this.#terminate = terminate;
-    this.#clock = clock;
-    this.#read = read;
-  }
-
-  /** Watches the process's memory until `build` settles. */
-  async watch<T>(build: Promise<T>): Promise<T> {
-    const check = (): void => {
-      const memory = this.#read();
-      if (memory !== null && memory.usedBytes >= MAX_SHARE * memory.limitBytes) {
-        this.released = this.#stopThread(memory);
-      } else {
-        timer = this.#clock.setTimer(POLL_MS, check);
-      }
-    };
-    let timer = this.#clock.setTimer(POLL_MS, check);
-    try {
-      return await build;
-    } finally {
-      timer.cancel();
-    }
-  }
-
-  /** Ends the wait for the thread's memory. */
-  close(): void {
-    this.#closed.abort();
-  }
-
-  async #stopThread({ limitBytes }: MemoryReading): Promise<void> {
-    await this.#terminate(new MemoryLimitError(limitBytes));
-    await sleep(this.#clock, RELEASE_MS, this.#closed.signal);
+/** Calls `stop` if the process nears its memory limit before `build` settles. */
+export async function watchMemory<T>(
+  build: Promise<T>,
+  stop: (reason: Error) => unknown,
+  clock: Clock = systemClock,
+  read = readMemory,
+): Promise<T> {
+  const check = (): void => {
+    const memory = read();
+    const isNearLimit = memory !== null && memory.usedBytes >= MAX_SHARE * memory.limitBytes;
+    if (isNearLimit) stop(new MemoryLimitError(memory.limitBytes));
+    else timer = clock.setTimer(POLL_MS, check);
+  };
+  let timer = clock.setTimer(POLL_MS, check);
+  try {
+    return await build;
+  } finally {
+    timer.cancel();
   }
 }

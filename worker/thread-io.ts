@@ -132,7 +132,7 @@ export class BufferedWriter {
   }
 
   /** Resolves with `sizeBytes` once `blocks` have been passed on. */
-  #enqueue(blocks: Iterable<Uint8Array> | null, sizeBytes: number): Promise<number> {
+  #enqueue(blocks: Uint8Array[] | null, sizeBytes: number): Promise<number> {
     const result = this.#last.then(async () => {
       if (blocks === null) return sizeBytes;
       for (const block of blocks) {

@@ -1,6 +1,5 @@
 import { onAbort } from '../internal/abort.ts';
 import { RaftError } from '../internal/raft-error.ts';
-import { systemClock } from '../internal/time/clock.ts';
 import type { WorkerThread } from '../internal/worker-thread.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 import {
@@ -11,7 +10,7 @@ import {
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
 import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
 import { type FileSummary, isWorkerSnapshotSink } from '../snapshot/file/state-file.ts';
-import { MemoryGuard } from './memory-guard.ts';
+import { watchMemory } from './memory-guard.ts';
 import type { BuildTask, ThreadTasks } from './protocol.ts';
 import { StreamServer } from './stream-server.ts';
 
@@ -21,7 +20,6 @@ export const FSM_METHODS = ['apply', 'applyBatch', 'storeConfiguration', 'snapsh
 /** The main thread's side of a snapshot worker: starts builds and serves their requests. */
 export class WorkerBuilder implements SnapshotBuilder {
   readonly #thread: WorkerThread<ThreadTasks>;
-  readonly #memoryGuard: MemoryGuard;
   readonly #fsm: FSM;
   readonly #originalMethods: ReadonlyMap<string, unknown>;
   #replacedMethod: Error | null = null;
@@ -32,7 +30,6 @@ export class WorkerBuilder implements SnapshotBuilder {
    */
   constructor(thread: WorkerThread<ThreadTasks>, fsm: FSM) {
     this.#thread = thread;
-    this.#memoryGuard = new MemoryGuard((reason) => thread.terminate(reason), systemClock);
     this.#fsm = fsm;
     this.#originalMethods = new Map(FSM_METHODS.map((name) => [name, Reflect.get(fsm, name)]));
   }
@@ -40,10 +37,6 @@ export class WorkerBuilder implements SnapshotBuilder {
   get failure(): Error | null {
     this.#replacedMethod ??= this.#findReplacedMethod();
     return this.#thread.failure ?? this.#replacedMethod;
-  }
-
-  get memoryReleased(): Promise<void> {
-    return this.#memoryGuard.released;
   }
 
   /**
@@ -70,7 +63,6 @@ export class WorkerBuilder implements SnapshotBuilder {
   }
 
   close(): Promise<void> {
-    this.#memoryGuard.close();
     return this.#thread.terminate(
       new Error(
         'the worker thread was terminated by an earlier shutdown(); ' +
@@ -92,9 +84,8 @@ export class WorkerBuilder implements SnapshotBuilder {
         sinkID: sink.id(),
         outputPath,
       };
-      const result = await this.#memoryGuard.watch(
-        this.#thread.run('build', task, [server.threadPort]),
-      );
+      const running = this.#thread.run('build', task, [server.threadPort]);
+      const result = await watchMemory(running, (reason) => this.#thread.terminate(reason));
       if ('restoreError' in result) {
         const cause = result.restoreError;
         throw new RaftError('ERR_FSM_RESTORE', cause.message, { cause });

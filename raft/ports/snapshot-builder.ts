@@ -50,11 +50,6 @@ export class MemoryLimitError extends Error {
 export interface SnapshotBuilder {
   /** The reason why the builder is permanently unavailable, or `null` if it can build. */
   readonly failure: Error | null;
-  /**
-   * Resolves once a builder that failed with a {@link MemoryLimitError} has freed its memory, which
-   * a snapshot of the live FSM may need, or once it is closed. Never rejects.
-   */
-  readonly memoryReleased?: Promise<void>;
   /** Replaces the default limits, in tests and in the simulator. */
   readonly verification?: VerificationLimits;
   /**
@@ -62,6 +57,6 @@ export interface SnapshotBuilder {
    * `SnapshotStoreError` if the sink fails.
    */
   build(build: SnapshotBuild): Promise<void>;
-  /** Releases the builder's resources when the node shuts down. Never rejects. */
+  /** Resolves once the builder has stopped. Can be called more than once, and never rejects. */
   close(): Promise<void>;
 }

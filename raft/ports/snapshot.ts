@@ -94,10 +94,10 @@ export interface SnapshotSink {
    * Appends a chunk. Resolves with its length when the sink is ready for more (backpressure), after
    * which the caller may reuse the buffer. Go: `SnapshotSink.Write`.
    *
-   * The built-in sinks copy a chunk of up to 4 MiB during the call, so the caller may reuse it
-   * immediately, as in Go. Await each write anyway, or the copies accumulate in memory. To save
-   * memory, a larger chunk may be read later, and must not change until the write resolves. If a
-   * spot check finds that it has changed, the write rejects with `ERR_INVALID_ARGUMENT`.
+   * The built-in sinks copy the chunk during the call, so the caller may reuse it immediately, as
+   * in Go. Await each write anyway, or the copies accumulate in memory. The sink that `persist`
+   * receives does not copy a chunk larger than 4 MiB. If such a chunk changes before its write
+   * resolves, the write rejects with `ERR_INVALID_ARGUMENT`, and the snapshot fails.
    */
   write(chunk: Uint8Array): Promise<number>;
   /**

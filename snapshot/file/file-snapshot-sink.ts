@@ -66,8 +66,8 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   /**
    * Appends `chunk` to the snapshot and resolves with its length, although the disk write may still
    * be in progress. The sink syncs the file in small steps, and this call waits whenever the disk
-   * falls behind. The caller may reuse a chunk of up to 4 MiB immediately, and a larger one once
-   * the call has resolved. Go: `FileSnapshotSink.Write`.
+   * falls behind. It copies `chunk` before it returns, so the caller may reuse it immediately.
+   * Go: `FileSnapshotSink.Write`.
    *
    * An I/O error may surface in this call, a later one or `close()`; the snapshot must then be
    * canceled. Rejects with `ERR_SNAPSHOT_CLOSED` after `close()` or `cancel()`, and with
@@ -163,16 +163,11 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     return done;
   }
 
-  async #append(blocks: Iterable<Uint8Array> | null, sizeBytes: number): Promise<number> {
+  async #append(blocks: Uint8Array[] | null, sizeBytes: number): Promise<number> {
     if (this.#written !== null || this.#finished !== null) throw this.#closedError();
     this.#sizeBytes += sizeBytes;
     if (blocks === null) return sizeBytes;
-    try {
-      for (const block of blocks) await this.#flush(block);
-    } catch (thrown) {
-      this.#failure ??= asError(thrown);
-      throw thrown;
-    }
+    for (const block of blocks) await this.#flush(block);
     return sizeBytes;
   }
 

@@ -69,7 +69,7 @@ export const snapshotBuildMutants: readonly Mutant[] = [
     name: 'fallback-waits-for-main-loop',
     title: 'a fallback asks the main loop for the configuration while commands are paused',
     file: 'raft/runtime/snapshot/snapshot-loop.ts',
-    find: 'if (this.#fsm.isPaused) return configurationNow(this.#context, index);',
+    find: 'if (this.#fsm.pause !== null) return configurationNow(this.#context, index);',
     replace: '',
     search: 'raft',
     test: 'raft/test/snapshot/paused-commands.test.ts',

@@ -7,7 +7,7 @@ import type { FSM } from '../../ports/fsm.ts';
 import type { CountingReader, SnapshotSink } from '../../ports/snapshot.ts';
 import type { SnapshotBuild } from '../../ports/snapshot-builder.ts';
 import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
-import { persistFSM } from '../snapshot/persist.ts';
+import { persistFSM, writeOnly } from '../snapshot/persist.ts';
 import { CountedReader, type RestorableSnapshot, restoreFsm } from '../snapshot/restore-fsm.ts';
 import { EntryApplier } from './entry-applier.ts';
 
@@ -40,7 +40,7 @@ export async function rebuildSnapshot(
   signal.throwIfAborted();
   let storeError: Error | undefined;
   // persist() may close its sink, as in Go, but only the node may publish the snapshot.
-  const writeOnlySink: SnapshotSink = {
+  const writeOnlySink = writeOnly({
     id: () => sink.id(),
     async write(chunk) {
       assertBytes('chunk', chunk);
@@ -52,9 +52,7 @@ export async function rebuildSnapshot(
         throw thrown;
       }
     },
-    close: async () => {},
-    cancel: async () => {},
-  };
+  });
   try {
     await persistFSM(fsm, writeOnlySink, signal);
   } catch (thrown) {

@@ -18,7 +18,8 @@ export class PausingSnapshot implements FSMSnapshot {
     this.#signal = signal;
     this.#resume = resume;
     // The holder receives any error from its own call to release().
-    this.#stopListening = onAbort(signal, () => void this.release().catch(() => {}));
+    const release = (): void => void this.release().catch(() => {});
+    this.#stopListening = signal.aborted ? () => {} : onAbort(signal, release);
   }
 
   persist(sink: SnapshotSink): ReturnType<FSMSnapshot['persist']> {

@@ -1,8 +1,9 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { turn } from '../../../dev/fixtures/runtime.ts';
 import { createSinkStream } from '../../../snapshot/sink-stream.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { MemorySink, persistInto } from './persist.ts';
+import { MAX_CHUNK_BYTES } from './slicing-writer.ts';
 
 it('rejects a snapshot whose sink stream is still open when persist() returns', async () => {
   const persist = (sink: SnapshotSink) => void createSinkStream(sink).write('first half');
@@ -23,4 +24,53 @@ it.each([
   await turn();
   stop.abort(new Error('stopped'));
   await expect(Promise.race([persisting, turn()])).rejects.toThrow('stopped');
+});
+
+describe('a chunk that is too large to copy', () => {
+  const newChunk = () => Buffer.alloc(MAX_CHUNK_BYTES + 1, 'large');
+
+  async function written(persist: (sink: SnapshotSink) => unknown, sink = new MemorySink()) {
+    await persistInto(sink, { persist: async (to) => void (await persist(to)), release() {} });
+    return sink.chunks;
+  }
+
+  it('is written in slices, and in order with writes that are not awaited', async () => {
+    const large = newChunk();
+    const small = Buffer.from('a');
+    const chunks = await written((sink) => {
+      for (const chunk of [small, large, large, small]) void sink.write(chunk);
+      small.fill('b');
+    });
+    expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(MAX_CHUNK_BYTES);
+    const expected = Buffer.concat([Buffer.from('a'), large, large, Buffer.from('a')]);
+    expect(Buffer.concat(chunks).equals(expected)).toBe(true);
+  });
+
+  it('can be reused once its write has resolved', async () => {
+    const large = newChunk();
+    const chunks = await written((sink) => sink.write(large).then(() => large.fill(0)));
+    expect(Buffer.concat(chunks).equals(newChunk())).toBe(true);
+  });
+
+  it('fails the snapshot if one byte changes earlier', async () => {
+    const large = newChunk();
+    const persisting = written((sink) => {
+      void sink.write(large);
+      large[3_000_001] = 0;
+    });
+    await expect(persisting).rejects.toThrow('await sink.write()');
+  });
+
+  it('is not written after persist() has failed', async () => {
+    const sink = new MemorySink();
+    const persisting = written((to) => {
+      void to.write(newChunk());
+      throw new Error('cannot encode');
+    }, sink);
+    await expect(persisting).rejects.toThrow('cannot encode');
+    const { sizeBytes } = sink;
+    await turn();
+    expect(sink.sizeBytes).toBe(sizeBytes);
+    expect(sizeBytes).toBeLessThan(MAX_CHUNK_BYTES);
+  });
 });

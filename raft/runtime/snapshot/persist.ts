@@ -7,6 +7,12 @@ import { asError, throwIfError } from '../../errors.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
 import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
+import { SlicingWriter } from './slicing-writer.ts';
+
+function closedError(): RaftError {
+  const message = 'the snapshot is closed for writing: persist() must await all its writes';
+  return new RaftError('ERR_SNAPSHOT_CLOSED', message);
+}
 
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
 class WriteTracker {
@@ -20,8 +26,7 @@ class WriteTracker {
 
   track(write: () => Promise<number>): Promise<number> {
     if (this.#hasEnded) {
-      const message = 'the snapshot is closed for writing: persist() must await all its writes';
-      this.#failure ??= new RaftError('ERR_SNAPSHOT_CLOSED', message);
+      this.#failure ??= closedError();
       return Promise.reject(this.#failure);
     }
     const fail = (thrown: unknown): void => {
@@ -91,16 +96,19 @@ export async function persistInto(
   const ends: string[] = [];
   const writes = new WriteTracker();
   let closed: Promise<void> | null = null;
+  let isOver = false;
+  const writer = new SlicingWriter((chunk) => {
+    if (signal?.aborted) return Promise.reject(signal.reason);
+    // After `persist` has failed, the caller may close the sink's file.
+    if (isOver) return Promise.reject(closedError());
+    const result = sink.write(chunk);
+    onSinkCall?.(result);
+    return result;
+  });
   // These methods are own properties, so the FSM can wrap the sink with spread or spy on it.
   const watched: SnapshotSink = {
     id: () => sink.id(),
-    write(chunk) {
-      const result = writes.track(() =>
-        signal?.aborted ? Promise.reject(signal.reason) : sink.write(chunk),
-      );
-      onSinkCall?.(result);
-      return result;
-    },
+    write: (chunk) => writes.track(() => writer.write(chunk)),
     close() {
       ends.push('close');
       closed ??= writes.end().then(() => sink.close());
@@ -125,9 +133,21 @@ export async function persistInto(
     }
     await (closed ?? writes.end());
   } finally {
+    isOver = true;
     writes.seal();
     stopListening?.();
   }
+}
+
+/** Returns a sink for a `persist` that may close or cancel it, as in Go, which then does nothing. */
+export function writeOnly(sink: Pick<SnapshotSink, 'id' | 'write'>): SnapshotSink {
+  const ignore = async (): Promise<void> => {};
+  return {
+    id: () => sink.id(),
+    write: (chunk) => sink.write(chunk),
+    close: ignore,
+    cancel: ignore,
+  };
 }
 
 /** Collects a snapshot in memory. */

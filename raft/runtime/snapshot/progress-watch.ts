@@ -12,13 +12,12 @@ const TICK_MS = 5000;
 const STUCK =
   'snapshot is making no progress, which blocks later snapshots and log compaction; see ' +
   'docs/operations/troubleshooting.md#snapshots-fail';
-const BLOCKING_CALL = 'snapshot store write, with commands paused';
+const BLOCKING_CALL = 'snapshot store call, with commands paused';
 
 /** Logs a warning each time a snapshot stops making progress. It never cancels the snapshot. */
 export class ProgressWatch {
-  /** While this returns true, a slow store call is reported as a stalled disk. */
-  isBlockingCommands = (): boolean => false;
   readonly #watchdog: Watchdog;
+  #isBlockingCommands = false;
   #blockingCall: WatchedOperation | null = null;
   #idleMs = 0;
   #storeCalls = 0;
@@ -60,6 +59,14 @@ export class ProgressWatch {
     this.#hasWarned = false;
   };
 
+  /** Reports a slow store call as a stalled disk until `pause` resolves. */
+  async blockCommandsUntil(pause: Promise<void>): Promise<void> {
+    this.#isBlockingCommands = true;
+    await pause;
+    this.#isBlockingCommands = false;
+    this.#watchBlockingCall();
+  }
+
   /** Allows more time while a store call is pending, and counts its end as progress. */
   waitForStore<T>(call: T): T {
     const settled = (): void => {
@@ -73,10 +80,10 @@ export class ProgressWatch {
     return call;
   }
 
-  /** Times the oldest pending call. It has no timeout, because stopping could lose the live state. */
+  /** Restarts the stall timer. There is no timeout, because stopping could lose the live state. */
   #watchBlockingCall(): void {
     if (this.#blockingCall !== null) this.#watchdog.end(this.#blockingCall);
-    const isBlocking = this.#storeCalls > 0 && this.isBlockingCommands();
+    const isBlocking = this.#storeCalls > 0 && this.#isBlockingCommands;
     this.#blockingCall = isBlocking
       ? this.#watchdog.begin(BLOCKING_CALL, Number.POSITIVE_INFINITY, 1)
       : null;

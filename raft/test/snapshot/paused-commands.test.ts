@@ -11,13 +11,13 @@ import {
 } from '../../../dev/fixtures/runtime.ts';
 import { TestBuilder, UNVERIFIED } from '../../../dev/fixtures/snapshot/test-builder.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { MemoryLimitError } from '../../ports/snapshot-builder.ts';
 import type { StateParts } from '../../runtime/fsm/barrier-reads.ts';
 import { NODE_LIMITS } from '../../runtime/shared/node-limits.ts';
 
-/** Reads its live state in persist(), one command at a time. */
+/** Reads its live state in persist(), one command at a time. Ends the sink as Go code does. */
 class StreamingFSM extends ListFSM {
   writes = 0;
 
@@ -25,11 +25,17 @@ class StreamingFSM extends ListFSM {
     return {
       persist: async (sink) => {
         await this.onPersist();
-        for (const [at, command] of this.applied.entries()) {
-          this.writes += 1;
-          await sink.write(utf8(`${at === 0 ? '[' : ','}"${command}"`));
+        try {
+          for (const [at, command] of this.applied.entries()) {
+            this.writes += 1;
+            await sink.write(utf8(`${at === 0 ? '[' : ','}"${command}"`));
+          }
+          await sink.write(utf8(']'));
+        } catch (error) {
+          await sink.cancel();
+          throw error;
         }
-        await sink.write(utf8(']'));
+        await sink.close();
       },
       release: () => {
         this.released += 1;
@@ -69,6 +75,9 @@ function interceptFirstSink(
       await hook();
       return Reflect.apply(original, sink, parameters);
     };
+    // Like the file sink, it cannot cancel while a write is stuck.
+    const cancel = sink.cancel.bind(sink);
+    sink.cancel = () => Promise.resolve(hook()).then(cancel, cancel);
     return Object.assign(sink, { [method]: hooked });
   };
 }
@@ -128,6 +137,17 @@ describe('a fallback snapshot', () => {
     expect(fsm.released).toBe(1);
   });
 
+  it('does not report a slow disk as stalled during one large write', async () => {
+    const { time, leader, raft, fsm } = await singleNode();
+    const persist = async (sink: SnapshotSink) => void (await sink.write(new Uint8Array(5 << 20)));
+    fsm.snapshot = () => ({ persist, release() {} });
+    const create = leader.snaps.create.bind(leader.snaps);
+    const write = ({ length }: Uint8Array) => time.clock.sleep(length / 400).then(() => length);
+    leader.snaps.create = async (...args) => Object.assign(await create(...args), { write });
+    await time.result(raft.snapshot(), 20_000);
+    expect(leader.lines.join()).not.toContain('stalled');
+  });
+
   it('does not wait for a main loop that is blocked by a backlog', async () => {
     const limits = { ...NODE_LIMITS, fsmBatches: 1 };
     const { time, raft, fsm } = await singleNode({ limits, config: { maxAppendEntries: 1 } });
@@ -157,7 +177,7 @@ describe('a fallback snapshot', () => {
       const config = { diskTimeout: 1000 };
       const { time, leader, raft, gate, error } = await getStuck(await singleNode({ config }));
       await time.pass(20 * config.diskTimeout);
-      expect(raft.status().diskStall?.operation).toBe('snapshot store write, with commands paused');
+      expect(raft.status().diskStall?.operation).toBe('snapshot store call, with commands paused');
       expect(leader.lines).toContain('warn: disk operation is stalled');
       gate.open();
       expect(await time.result(error)).toBeNull();
@@ -169,6 +189,8 @@ describe('a fallback snapshot', () => {
       const { time, raft, fsm, gate, error } = await getStuck(await singleNode());
       await time.result(raft.restore(backupMeta(5), Readable.from([utf8('["r"]')])));
       expect(fsm.applied).toEqual(['r']);
+      await time.pass(6000);
+      expect(raft.status().diskStall).toBeNull();
       gate.open();
       expect(await time.result(error)).toMatchObject({ code: 'ERR_SNAPSHOT_CANCELLED' });
       expect(fsm.released).toBe(1);
@@ -193,31 +215,43 @@ describe('a fallback snapshot', () => {
     });
   });
 
-  it.each([
+  describe.each([
     ['a build', UNVERIFIED],
     ['a verification', undefined],
-  ])(
-    'waits for the memory of %s that was stopped, but commands do not',
-    async (_, verification) => {
-      const released = newDeferred<void>();
-      const fields = { verification, memoryReleased: released.promise };
-      const builder = Object.assign(new TestBuilder(), fields);
+  ])('after %s was stopped near the memory limit', (_, verification) => {
+    /** The thread takes a second to stop. */
+    async function stopBuild() {
+      const builder = Object.assign(new TestBuilder(), { verification });
+      const cluster = await startWithLeader(1, { fsm: builder.fsm });
+      const { time, raft } = cluster;
       builder.afterBuild = () => {
+        const stopped = time.clock.sleep(1000);
+        builder.close = () => stopped;
         builder.failure = new MemoryLimitError(600 * 2 ** 20);
         throw builder.failure;
       };
-      const { time, leader, raft } = await startWithLeader(1, { fsm: builder.fsm });
       await time.result(raft.apply(utf8('before')));
       const snapshot = raft.snapshot();
-      await time.pass(1000);
+      await time.pass(2000);
+      return { ...cluster, snapshot };
+    }
+
+    it('waits once for the thread to free its heap, while commands continue', async () => {
+      const { time, leader, raft, snapshot } = await stopBuild();
       expect(raft.status().snapshotWorkerFailure?.summary).toContain('memory limit of 600 MiB');
-      await time.result(raft.apply(utf8('during')));
+      await time.result(raft.apply(utf8('during')), 100);
+      await time.pass(8800);
       expect(await leader.snaps.list()).toEqual([]);
-      released.resolve();
-      await time.result(snapshot);
+      await time.result(snapshot, 300);
       expect(await json((await snapshot.open()).reader)).toEqual(['before', 'during']);
-    },
-  );
+      await time.result(raft.snapshot(), 100);
+    });
+
+    it('does not delay a shutdown', async () => {
+      const { time, raft } = await stopBuild();
+      await time.result(raft.shutdown(), 100);
+    });
+  });
 });
 
 describe('a barrier read of an FSM with a snapshot builder', () => {
