@@ -69,6 +69,10 @@ export function* inChunks(records: Iterable<[string, string]>): Generator<Change
   if (chunk.length > 0) yield chunk;
 }
 
+function* zip(keys: readonly string[], values: readonly string[]): Generator<[string, string]> {
+  for (const [at, key] of keys.entries()) yield [key, values[at] ?? ''];
+}
+
 /** Has no side effects, and returns only plain data, so it can run in any thread. */
 export class KeyValueFSM implements BatchingFSM {
   // Unlike an object, a Map has no special keys such as `__proto__`.
@@ -101,9 +105,12 @@ export class KeyValueFSM implements BatchingFSM {
   snapshot(): FSMSnapshot {
     // Capture the state now, because commands are applied while `persist` runs.
     const leader = this.leader();
-    const records = this.records();
+    // Two flat arrays need a quarter of the memory of one pair per record.
+    const keys = [...this.#records.keys()];
+    const values = [...this.#records.values()];
     return {
       async persist(sink) {
+        const records = zip(keys, values);
         for (const changes of inChunks(records)) await sink.write(encodeWrite(changes));
         // This command also marks the end of the snapshot.
         await sink.write(encodeCommand({ type: 'leader', leader }));
