@@ -107,7 +107,7 @@ it('rejects a transport from another copy', async () => {
   const tcp = await other.newTCPTransport('127.0.0.1:0', null, 3, 10_000);
   onTestFinished(() => tcp.close());
   for (const trans of [tcp, other.newInmemTransport('a')[1]]) {
-    await expect(start(fsmWith(), trans)).rejects.toThrow(`trans ${OTHER_COPY}`);
+    await expect(start(fsmWith(), trans)).rejects.toThrow(`the transport ${OTHER_COPY}`);
   }
 });
 

@@ -26,7 +26,8 @@ function selectTarget(
 export async function snapshot(session: Session, prompter: Prompter, id?: string): Promise<void> {
   const [to, status] = selectTarget(await session.survey(), session.address, id);
   const what = 'will write its state to disk, then compact its log';
-  prompter.print(`${status.id} ${what}. Writes continue.`);
+  const effect = status.snapshotWorkerFailure ? 'Writes may pause' : 'Writes continue';
+  prompter.print(`${status.id} ${what}. ${effect}.`);
   await prompter.requireConfirmation(`Take a snapshot on ${status.id}?`);
   const taken = await session.send(to, TAKE_SNAPSHOT, status.clusterID);
   if (isError(taken))

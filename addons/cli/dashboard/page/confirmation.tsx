@@ -19,7 +19,7 @@ export const LABELS: Record<Change['kind'], Labels> = {
   snapshot: {
     button: 'Snapshot',
     question: (id) => `Take a snapshot on ${id}?`,
-    effect: 'The server writes its state to disk, then compacts its log. Writes continue.',
+    effect: 'The server writes its state to disk, then compacts its log.',
   },
   remove: {
     button: 'Remove',
