@@ -70,3 +70,8 @@ export function removalAdvice({ leader }: ClusterView, { id }: ServerView): Advi
     ),
   ];
 }
+
+/** The advice for a server that is working through a backlog. */
+export function waitAdvice(id: ServerID): string {
+  return `wait until ${id} has caught up. Do not restart it, stop another voter, or make it the leader`;
+}

@@ -15,6 +15,7 @@ import {
   withFollowers,
 } from '../../../dev/documentation/status-fixtures.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { ServerSuffrage } from '../../../raft/configuration.ts';
 import { reasonOf } from '../../../raft/failure.ts';
 import type { NodeStatus, RejectedPeer } from '../../../raft/node-status.ts';
 import { adviceText } from './advice.ts';
@@ -102,7 +103,7 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     'DOWN apply-slow:a apply-slow:b apply-slow:c',
   ],
   'growing replication lag': [{}, 'AT RISK server-lagging:c', { a: lags(false, 'c') }],
-  'shrinking replication lag': [{}, 'HEALTHY (server-catching-up:c)', { a: lags(true, 'c') }],
+  'shrinking replication lag': [{}, 'AT RISK server-catching-up:c', { a: lags(true, 'c') }],
   'replication lag under a Go leader': [{ a: GO, c: { lastIndex: 9 } }, 'AT RISK server-lagging:c'],
   'replication lag under a new leader': [
     { c: { lastIndex: 9 } },
@@ -314,7 +315,7 @@ it.each(Object.entries(CASES))('diagnoses %s', (_, [changes, expected, healthChe
 
 it.each<[string, HealthCheckOverrides, number, boolean[]]>([
   ['keeps up', {}, 1, [true, true, true]],
-  ['is catching up', { a: lags(true, 'c') }, 1, [true, true, false]],
+  ['is catching up', { a: lags(true, 'c') }, 0, [true, true, false]],
   ['falls behind', { a: lags(false, 'c') }, 0, [true, true, false]],
   ['cannot reach the other follower', { c: cannotReach('b') }, 0, [true, true, true]],
   ['cannot reach the leader', { c: cannotReach('a') }, 0, [true, true, false]],
@@ -526,4 +527,30 @@ it.each<[string, Partial<NodeStatus>, Partial<HealthCheck>, RegExp]>([
   });
   const advice = diagnoseCluster(cluster).findings.flatMap((finding) => finding.advice);
   expect(advice.map(adviceText).join()).toMatch(expected);
+});
+
+it('does not count on a voter that is catching up, but only notes a non-voter', () => {
+  const healthChecks = { a: lags(true, 'c') };
+  const voter = diagnoseCluster(clusterFixture({}, MEMBERS, healthChecks));
+  expect(voter.summary).toContain('may stop if one more server fails');
+
+  const members = MEMBERS.map((one) =>
+    one.id === 'c' ? { ...one, suffrage: ServerSuffrage.Nonvoter } : one,
+  );
+  const nonvoter = diagnoseCluster(clusterFixture({}, members, healthChecks));
+  expect(nonvoter.findings.map(({ code }) => code)).not.toContain('server-catching-up');
+  expect(nonvoter.notes).toMatchObject([{ code: 'server-catching-up', advice: [] }]);
+});
+
+it.each([
+  [0, false],
+  [9000, true],
+])('reports a replay without a leader only up to the commit index %i', (commitIndex, expected) => {
+  const log = { lastIndex: 9000, commitIndex: 9000, fsmIndex: 9000 };
+  const all = { ...LEADERLESS, ...log };
+  const healthChecks = { b: { replayIndex: 9000 } };
+  const cluster = clusterFixture({ all, b: { commitIndex, fsmIndex: 0 } }, MEMBERS, healthChecks);
+  const { health, findings } = diagnoseCluster(cluster);
+  expect(health).toBe('DOWN');
+  expect(findings.some(({ cause }) => cause.includes('replaying'))).toBe(expected);
 });

@@ -201,7 +201,7 @@ export function buildProgressView(cluster: ClusterView, healthChecks: HealthChec
     const brokenLinks = broken.get(server.id) ?? [];
     const isUnchecked = server.condition === 'running' && healthCheck === null;
     const isStalled = isApplyStalled(server.status) || Boolean(server.status?.diskStall);
-    const hasFault = pace === 'behind' || brokenLinks.length > 0 || isStalled;
+    const hasFault = pace !== 'up-to-date' || brokenLinks.length > 0 || isStalled;
     const isReliable = server.isWorking && !isUnchecked && !hasFault;
     const checked = { ...server, healthCheck, pace, brokenLinks, isReliable };
     return { ...checked, isServing: checkServing(cluster, healthChecks, checked) };

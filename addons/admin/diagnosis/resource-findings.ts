@@ -1,8 +1,8 @@
-import type { NodeStatus, ServerID } from '../../../index.ts';
+import type { NodeStatus } from '../../../index.ts';
 import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../internal/text.ts';
 import { RESTART_WINDOW_MS } from '../../../raft/internal.ts';
 import { RUNBOOKS } from '../runbooks.ts';
-import { ASIDE_ADVICE, cliInvocation, procedure, step } from './advice.ts';
+import { ASIDE_ADVICE, cliInvocation, procedure, step, waitAdvice } from './advice.ts';
 import type { Advice, Problem } from './diagnosis-types.ts';
 import { failureText } from './failure-finding.ts';
 import { PROGRESS_WINDOW_MS } from './health-check.ts';
@@ -61,7 +61,8 @@ export function crashLoop(status: Pick<NodeStatus, 'id' | 'restarts' | 'failure'
 function replay(cluster: ProgressView, server: CheckedServer, status: NodeStatus): Problem | null {
   const { id, fsmIndex } = status;
   const { replayIndex = 0, isApplying = false } = server.healthCheck ?? {};
-  const commitIndex = commitIndexOf(cluster);
+  // Without a leader, a restarted server cannot learn which entries to replay.
+  const commitIndex = cluster.leader === null ? status.commitIndex : commitIndexOf(cluster);
   const isHung = isApplyStalled(status) && !isApplying;
   const left = commitIndex - fsmIndex;
   if (fsmIndex >= replayIndex || left < LIMITS.replayEntries || isHung) return null;
@@ -70,10 +71,6 @@ function replay(cluster: ProgressView, server: CheckedServer, status: NodeStatus
     cause: `${id} is replaying its log, and has ${humanizeCount(left)} entries left to apply.`,
     advice: [waitAdvice(id)],
   };
-}
-
-function waitAdvice(id: ServerID): string {
-  return `wait until ${id} has caught up. Do not restart it, stop another voter, or make it the leader`;
 }
 
 function slowApply({ healthCheck }: CheckedServer, status: NodeStatus): Problem | null {

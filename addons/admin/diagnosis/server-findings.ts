@@ -281,7 +281,7 @@ export function serverFindings(cluster: ProgressView, server: CheckedServer): Fi
 /** Returns informational notes about one server, which need no action. */
 export function serverNotes(cluster: ProgressView, server: CheckedServer): Finding[] {
   return toFindings(server, [
-    catchingUp(cluster, server),
+    server.isVoter ? null : catchingUp(cluster, server),
     server.status && eventLoopStall(server.status),
     server.status && failedSnapshotWorker(server.status),
   ]);

@@ -67,7 +67,10 @@ function cellsOf(row: ServerRow, diagnosis: Diagnosis): Cell[] {
     [printable(id) || '?'],
     [printable(row.address)],
     [role, isLeader ? 'green' : /[A-Z]/.test(role) && (row.isWorking ? 'yellow' : 'red')],
-    [entry(row.lastIndex, stalledAt || commitIndex), has('server-lagging') && 'yellow'],
+    [
+      entry(row.lastIndex, stalledAt || commitIndex),
+      (has('server-lagging') || has('server-catching-up')) && 'yellow',
+    ],
     [entry(row.fsmIndex), has('apply-slow') && 'yellow'],
     [isLeader || leader === '' ? '-' : lastContact, !row.isWorking && leader !== '' && 'red'],
     [free === null ? '?' : humanizeBytes(free), has('disk-low') && 'yellow'],
