@@ -49,24 +49,17 @@ async function run(id: Name, flags: string[] = [], typed: string | null = null) 
   return `${code}: ${[out, err].join('\n').trim()}`;
 }
 
-/** Runs a JSON dry run, and checks that it touches no file. Returns the report or the exit code. */
-async function dryRun(id: Name, ...flags: string[]): Promise<unknown> {
+/** Runs a dry run, and checks that it touches no file. */
+async function dryRun(id: Name, ...flags: string[]): Promise<string> {
   const data = join(directory, id);
   const changeTimes = async () => {
     const names = ['.', ...(await readdir(data, { recursive: true }))];
     return Promise.all(names.map(async (name) => [name, (await stat(join(data, name))).ctimeMs]));
   };
   const before = await changeTimes();
-  const { code, out } = await quorateWithInput(
-    [],
-    'recover',
-    data,
-    '--dry-run',
-    '--json',
-    ...flags,
-  );
+  const output = await run(id, ['--dry-run', ...flags]);
   expect(await changeTimes()).toEqual(before);
-  return out === '' ? code : { code, ...JSON.parse(out) };
+  return output;
 }
 
 async function startNode(id: Name, hasAdmin = true) {
@@ -153,8 +146,8 @@ describe('quorate recover', () => {
     expect(await run('a', ['--yes'])).toMatch(new RegExp(`^1: bad: .*${advice}`, 's'));
     expect(await run('a', ['--accept-data-loss', 'typo'])).toMatch(/^1: .*from cluster typo/s);
     expect(await run('a', ['--cancel'])).toMatch(/^1: .*no recovery is pending/s);
-    expect(await dryRun('a')).toBe(1);
-    expect(await dryRun('a', '--accept-data-loss', oldID)).toMatchObject({ otherMembers: [] });
+    expect(await dryRun('a')).toMatch(/^1: /);
+    expect(await dryRun('a', '--accept-data-loss', oldID)).toMatch(/^0: /);
     expect(await run('a', ['--accept-data-loss', oldID])).toMatch(/^0: .*gives up entries/s);
     const recovered = await start();
     await expect.poll(() => recovered.replica.ready, SOON).toBe(true);
@@ -176,15 +169,11 @@ describe('quorate recover', () => {
     expect(await run('a', ['--cancel'])).toMatch(/^1: refused: .*too late to cancel/s);
     await a.stop();
     expect(await run('a', ['--yes'])).toMatch(/^1: .*refused: .*start this server normally/s);
-    expect(await dryRun('a')).toBe(1);
+    expect(await dryRun('a')).toMatch(/^1: /);
     await Promise.all([b.stop(), c.stop()]);
-    const otherMembers = servers
-      .slice(1)
-      .map((one) => ({ ...one, isVoter: true, isReachable: false }));
-    expect(await dryRun('a', '--yes')).toEqual({ code: 0, isPending: false, otherMembers });
-    expect(await dryRun('a', '--cancel')).toMatchObject({ code: 0, isPending: false });
-    expect(await run('a', ['--dry-run'])).toMatch(/^0: .*split brain.*nothing was changed/s);
-    expect(await run('a', ['--json', '--yes'])).toBe('2: --json needs --dry-run');
+    expect(await dryRun('a', '--yes')).toMatch(/^0: .*b at .*unreachable.*c at .*unreachable/s);
+    expect(await dryRun('a', '--cancel')).toMatch(/^0: .*no recovery is pending/s);
+    expect(await dryRun('a')).toMatch(/^0: .*split brain.*nothing was changed/s);
     expect(await run('a')).toMatch(
       /^2: a: last entry \d+ of term \d+, from 2.*\(b c\).*with --yes/s,
     );
@@ -192,7 +181,7 @@ describe('quorate recover', () => {
     expect(await run('a', ['--cancel'])).toMatch(/^1: refused: no recovery is pending/);
     expect(await run('a', ['--yes', '--accept-data-loss', 'x'])).toMatch(/^1: .*from cluster x/);
     expect(await run('a', ['--yes'])).toMatch(/^0: .*will be lost.*split brain/s);
-    expect(await dryRun('a', '--cancel')).toEqual({ code: 0, isPending: true, otherMembers: null });
+    expect(await dryRun('a', '--cancel')).toMatch(/^0: .*a recovery is pending/s);
     expect(await run('a', ['--cancel'])).toMatch(/^0: /);
     const unchanged = await startNode('a');
     expect(unchanged.raft.clusterID()).toBe(oldID);
@@ -254,7 +243,7 @@ describe('quorate recover', () => {
       `status ${peers.b}". If that is this cluster, do not`,
     );
     await b.stop();
-    expect(await dryRun('a')).toMatchObject({ code: 0, isPending: false });
+    expect(await dryRun('a')).toMatch(/^0: .*no recovery is pending/s);
   });
 
   it('rejects a directory without data', async () => {
@@ -288,10 +277,7 @@ describe('quorate recover', () => {
     await Promise.all(before.map(({ replica }) => replica.stopped));
     await rm(join(directory, 'b'), { recursive: true });
     const b = await startOne('b', tls);
-    expect(await dryRun('a', ...flags)).toHaveProperty(
-      'otherMembers',
-      expect.arrayContaining([{ id: 'b', address: peers.b, isVoter: true, isReachable: true }]),
-    );
+    expect(await dryRun('a', ...flags)).toMatch(/^0: .*b at \S+ running without data/s);
     const output = await run('a', flags, 'c');
     expect(output).not.toContain('new address');
     expect(output).toMatch(/^0: .*b at \S+ running without data.*#recovering-from-quorum-loss/s);

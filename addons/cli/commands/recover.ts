@@ -1,8 +1,7 @@
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { withConnectionFlags } from '../connection.ts';
 import { recover } from '../recover.ts';
-import { Exit, Failure, refusal } from '../terminal/exit.ts';
-import { formatJSON } from '../terminal/format.ts';
+import { refusal } from '../terminal/exit.ts';
 import { warnIfRootOwned } from './owner.ts';
 import { addSubcommand, type Program } from './subcommand.ts';
 
@@ -15,22 +14,17 @@ export function addRecover({ command, terminal }: Program): void {
     .option('--copy', 'the directory is a copy: do not contact the original cluster')
     .option('--cancel', 'cancel a pending recovery before the next start')
     .option('--dry-run', 'run the checks without prompting or changing anything')
-    .option('--json', 'with --dry-run, print one line of JSON')
     .action(async (directory, flags) => {
-      if (flags.json && !flags.dryRun) throw new Failure(Exit.CannotRun, '--json needs --dry-run');
-      const messages = flags.json ? { ...terminal, print: terminal.note } : terminal;
-      const report = await recover(directory, flags, messages).catch((error: unknown) => {
+      const wasPending = await recover(directory, flags, terminal).catch((error: unknown) => {
         if (!hasCode(error, 'ERR_STORE_LOCKED')) throw error;
         const tooLate =
           'if the server has started, it is too late to cancel: do not stop it for this';
         throw refusal(asError(error).message, flags.cancel ? tooLate : 'stop the server first');
       });
-      if (flags.json) terminal.print(formatJSON(report), 'verbatim');
-      else if (flags.dryRun) {
-        terminal.print(
-          `ok: nothing was changed; ${report.isPending ? 'a' : 'no'} recovery is pending`,
-        );
+      if (flags.dryRun) {
+        terminal.print(`ok: nothing was changed; ${wasPending ? 'a' : 'no'} recovery is pending`);
+      } else {
+        await warnIfRootOwned(directory, terminal);
       }
-      if (!flags.dryRun) await warnIfRootOwned(directory, terminal);
     });
 }
