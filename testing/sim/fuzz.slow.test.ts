@@ -316,3 +316,16 @@ describe('fuzzStateMachine option validation', () => {
     await expect(run).rejects.toThrow(message);
   });
 });
+
+it.each([1, 2, 3, 4, 5])(
+  'finds a single change in place in one run, with seed %i',
+  async (seed) => {
+    const fsm = mapWith((entries) => {
+      // Only the third command changes an item that a snapshot may hold.
+      if (entries.size === 2) Object(entries.get('0')).isChanged = true;
+      entries.set(String(entries.size), {});
+    });
+    const failure = await failureOf(fuzzStateMachine({ runs: 1, seed, fsm, command }));
+    expect(failure).toContain('includes later entries');
+  },
+);

@@ -94,8 +94,8 @@ class OpenSnapshot implements FSMSnapshot {
 
 /**
  * Wraps a user's state machine and checks its state after every `apply` and `applyBatch`. As on a
- * real node, only one snapshot is open at a time. A snapshot taken by the node stays open while the
- * next entry is applied, and is persisted afterward.
+ * real node, only one snapshot is open at a time. A snapshot stays open while each entry or batch is
+ * applied, and is persisted afterward.
  */
 export class WatchedFSM implements FSM {
   /** Set when the state machine applies batches. */
@@ -229,7 +229,7 @@ export class WatchedFSM implements FSM {
     logs: readonly Log[],
     act: () => MaybePromise<T>,
   ): Promise<T> {
-    await this.#checkUnchanged();
+    await this.#beforeEntry();
     const copies = logs.map(copyLog);
     this.#platform.used.clear();
     const response = await this.#call(
@@ -248,7 +248,7 @@ export class WatchedFSM implements FSM {
   }
 
   async #store(fsm: ConfigurationStore, index: number, to: Configuration): Promise<void> {
-    await this.#checkUnchanged();
+    await this.#beforeEntry();
     const what = `storeConfiguration() of entry ${index}`;
     await this.#call(
       () => what,
@@ -256,6 +256,12 @@ export class WatchedFSM implements FSM {
     );
     this.#last = () => `stored the configuration of entry ${index}`;
     await this.#captureState();
+  }
+
+  /** Opens a snapshot unless the node has one open. The next capture writes and checks it. */
+  async #beforeEntry(): Promise<void> {
+    await this.#checkUnchanged();
+    if (this.#open === null) await this.snapshot();
   }
 
   /** Checks that the state has not changed since the last capture, as no entry has been applied. */
