@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { parseGoJSON, stringifyGoJSON } from './codec.ts';
 
 const { code } = transformSync(readFileSync('examples/go-json/codec.ts', 'utf8'), { loader: 'ts' });
@@ -38,6 +38,19 @@ it.each([
   expect(JSON.stringify(parseGoJSON(json))).toBe(expected);
 });
 
+it.each([
+  [String.raw`{"a":"line\n","b":["\u003c\"x\":1","C:\\"]}`, false],
+  [String.raw`{"a\n":1}`, true],
+  [String.raw`{"a\\" :1}`, true],
+  [String.raw`{"\"a":1}`, true],
+  [String.raw`["\uD800"]`, true],
+])('tokenizes %s only if JSON.parse could misread it', (json, isTokenized) => {
+  const parse = vi.spyOn(JSON, 'parse');
+  onTestFinished(() => parse.mockRestore());
+  parseGoJSON(json);
+  expect(parse.mock.calls.length > 1).toBe(isTokenized);
+});
+
 it('keeps 5 MB of strings in about 5 MB of heap, without the rest of their commands', () => {
   const heapBytes = run(`
     gc();
@@ -61,9 +74,9 @@ it('divides whole floats as floats, and keeps a large integer', () => {
 
 it('parses an 8 MB string of digits or escapes without overflowing the stack', () => {
   const output = run(`
-    const texts = ['1'.repeat(8e6), '"'.repeat(4e6)];
+    const texts = ['1'.repeat(8e6), '"'.repeat(4e6), '"' + 'x'.repeat(8e6)];
     console.log(texts.map((text) => parseGoJSON(stringifyGoJSON(text)) === text).join());`);
-  expect(output).toBe('true,true');
+  expect(output).toBe('true,true,true');
 });
 
 it('parses a snapshot of 200,000 records without exhausting the heap', () => {

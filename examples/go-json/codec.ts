@@ -11,7 +11,8 @@ const MARKED_INTEGER = new RegExp(`"${MARKER}(-?\\d+)"`, 'g');
 // JSON.stringify escapes a surrogate only if it is unpaired.
 const ESCAPED_BACKSLASH_OR_SURROGATE = /(\\\\)|\\ud[89a-f][\da-f]{2}/g;
 const UNPAIRED_SURROGATE = /\p{Surrogate}/gu;
-const ESCAPE_OR_LONG_NUMBER = /\\|\d{16}/;
+// An escape in a key, an escaped surrogate, or an integer that may be too large for a number.
+const NEEDS_TOKENIZER = /\\.[^"\\]*"\s*:|\\u[dD][89a-fA-F]|\d{16}/;
 const INTEGER = /^-?\d+$/;
 
 /**
@@ -23,7 +24,7 @@ export function parseGoJSON(json: string): unknown {
   if (typeof json !== 'string') throw new TypeError('expected a string: decode the bytes first');
   // This also checks the syntax, so the code below can assume valid JSON.
   const parsed: unknown = JSON.parse(json);
-  if (!ESCAPE_OR_LONG_NUMBER.test(json)) return parsed;
+  if (!NEEDS_TOKENIZER.test(json)) return parsed;
 
   // Recursion would overflow the stack on deep nesting that Go accepts.
   const parents: unknown[][] = [];
