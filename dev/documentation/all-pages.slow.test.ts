@@ -28,11 +28,22 @@ const IN_BROWSER = 'docs/guides/browser.md';
 
 const API_REPORT = 'docs/api-report/quorate.api.md';
 
-/** Points imports of the reader's copy of the go-msgpack codec at `specifier`. */
-function withCodec(example: Example, specifier: string): Example {
-  return { ...example, text: example.text.replaceAll('./go-msgpack/codec.ts', specifier) };
+/** Files that the reader copies or generates, and the modules that stand in for them. */
+const READER_FILES = {
+  './go-msgpack/codec.ts': 'examples/go-msgpack/codec',
+  './gen/item_pb.ts': 'dev/fixtures/protobuf/item_pb',
+};
+const asSource = (module: string) => `./${module}.ts`;
+const asBuilt = (module: string) => pathToFileURL(join(ROOT, `dist/${module}.js`)).href;
+
+/** Points imports of the reader's files at the repository's modules. */
+function withReaderFiles(example: Example, locate: (module: string) => string): Example {
+  let { text } = example;
+  for (const [specifier, module] of Object.entries(READER_FILES)) {
+    text = text.replaceAll(specifier, locate(module));
+  }
+  return { ...example, text };
 }
-const BUILT_CODEC = pathToFileURL(join(ROOT, 'dist/examples/go-msgpack/codec.js')).href;
 
 const documents = allPaths().filter((path) => path.endsWith('.md') && path !== API_REPORT);
 const blocks = documents.flatMap((path) => codeBlocks(path, readText(path)));
@@ -61,7 +72,7 @@ describe('example code', () => {
     const args = [
       '--input-type=module',
       '--eval',
-      transpileExample(withCodec(example, BUILT_CODEC)),
+      transpileExample(withReaderFiles(example, asBuilt)),
     ];
     const { stdout } = await run(process.execPath, args, {
       // Each example gets its own data directory and resolves packages from the parent.
@@ -77,7 +88,7 @@ describe('example code', () => {
   });
 
   it('type-checks in Markdown files and doc comments', () => {
-    const resolved = programs.map((one) => withCodec(one, './examples/go-msgpack/codec.ts'));
+    const resolved = programs.map((one) => withReaderFiles(one, asSource));
     expect(typeErrors(ROOT, [...resolved, ...docCommentExamples])).toEqual([]);
   });
 
