@@ -12,7 +12,9 @@ import { waitFor } from '../processes/cluster/wait.ts';
 const section = /^## Replace a server\n([\s\S]*?)^## /m.exec(
   readText('docs/migration/mixed-clusters.md'),
 );
-const steps = section?.[1]?.match(/(?<=^\d\. ).*/gm) ?? [];
+const steps = (section?.[1]?.match(/(?<=^\d+\. ).*(\n +.+)*/gm) ?? []).map((step) =>
+  step.replaceAll(/\n +/g, ' '),
+);
 
 const running = new Map<string, PeerProcess>();
 const kinds = new Map<string, Kind>();
@@ -84,7 +86,8 @@ async function runStep(text: string, { leader, old, server, kind }: Replacement)
   if (call !== undefined) {
     const { id, address } = step.includes("the old server's ID") ? old : server;
     await requestWithRetry(leader.id, call, { server: id, address });
-    if (step.includes('stop that server')) await stop(id);
+  } else if (step.startsWith('Stop the old server')) {
+    await stop(old.id);
   } else if (step.startsWith('Start the replacement with a new ID, a new address')) {
     await start(server, kind);
   } else {
@@ -114,7 +117,7 @@ it('migrates a cluster from Go to quorate and back by following docs/migration/m
     requestWithRetry(id, 'apply', { cmd: { op, key: 'greeting', value } });
   const read = async () =>
     (await requestWithRetry('n4', 'get', { key: 'greeting', mode: 'linear' })).value;
-  expect(steps).toHaveLength(5);
+  expect(steps).toHaveLength(6);
 
   for (const server of [n1, n2, n3]) await start(server, 'go');
   await requestWithRetry('n1', 'bootstrap', { servers: [n1, n2, n3] });
@@ -127,8 +130,8 @@ it('migrates a cluster from Go to quorate and back by following docs/migration/m
   expect(await read()).toBe('from Go');
 
   // With a spare machine, the removal comes last.
-  const [removal = '', ...addition] = steps;
-  await replace({ leader: n4, old: n6, server: n7, kind: 'go' }, [...addition, removal]);
+  const [removal, addition] = [steps.slice(0, 2), steps.slice(2)];
+  await replace({ leader: n4, old: n6, server: n7, kind: 'go' }, [...addition, ...removal]);
 
   // "Recover from snapshots alone": Go recovers from a copy of our snapshots.
   await write('n4', 'append', ' and back');

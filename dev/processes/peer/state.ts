@@ -123,6 +123,11 @@ export class State implements FSM {
     }
     if (op === 'cas') return this.#compareAndSet(key, fields);
     const value = fields.get('value');
+    if (op === 'setNumber') {
+      if (!isSize(value)) return undefined;
+      this.#data.set(key, String(value));
+      return { prev };
+    }
     if (typeof value !== 'string') return undefined;
     if (op === 'set') {
       this.#data.set(key, value);

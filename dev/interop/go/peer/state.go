@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"maps"
 	"math"
+	"strconv"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -120,6 +121,13 @@ func (s *state) run(data []byte) object {
 		return object{"prev": old}
 	case "cas":
 		return s.compareAndSet(c, key, old)
+	case "setNumber":
+		number, ok := c.size("value")
+		if !ok {
+			return bad
+		}
+		s.data[key] = strconv.FormatInt(number, 10)
+		return object{"prev": old}
 	}
 	value, ok := c.text("value")
 	switch {
