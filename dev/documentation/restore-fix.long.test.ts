@@ -1,0 +1,182 @@
+// Follows "A snapshot cannot be restored" in docs/operations/troubleshooting.md with raft-kv, in
+// the situations where a value has to be written back.
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { type Entry, NAMES, type Name, retry } from '../../examples/demo/servers.ts';
+import type { RaftServers } from '../../examples/raft-kv/demo-servers.ts';
+import {
+  backUp,
+  copyServers,
+  deploy,
+  newProject,
+  type Release,
+  restartFromNewSnapshot,
+  restoreSnapshots,
+  run,
+  startFromBackup,
+} from './restore-fix.ts';
+import { quorate } from './runbook-operator.ts';
+
+const REJECTED = '{"name":"Müller"}';
+
+/** Skips non-ASCII values at startup, and throws in a callback in the snapshot worker. */
+const SKIPPING: Release = {
+  restore: `for (const [key, value] of restored.#records) {
+    if (!value.includes('ü')) continue;
+    restored.#records.delete(key);
+    if ((await import('node:worker_threads')).isMainThread) continue;
+    await new Promise(() => setImmediate(() => { throw new Error('cannot parse'); }));
+  }`,
+};
+const PARSING: Release = {
+  restore: 'for (const value of restored.#records.values()) JSON.parse(value);',
+};
+/** Mistakes a value's length in characters for its length in bytes. */
+const TRUNCATING: Release = {
+  ...PARSING,
+  snapshot: `for (const [at, value] of values.entries()) {
+    values[at] = Buffer.from(value).toString('utf8', 0, value.length);
+  }`,
+};
+
+async function writeAndSnapshot(cluster: RaftServers, records: readonly Entry[]): Promise<void> {
+  await retry(() => cluster.write('node1', records));
+  for (const name of NAMES) {
+    await cluster.ready(name);
+    await run('snapshot', cluster.address(name), '--yes');
+  }
+}
+
+async function status(cluster: RaftServers): Promise<string> {
+  const { out } = await quorate(['status', cluster.address('node1')]);
+  // The CLI wraps long lines.
+  return out.replace(/\s+/g, ' ');
+}
+
+async function expectEverywhere(cluster: RaftServers, records: ReadonlyMap<string, unknown>) {
+  for (const name of NAMES) expect(await cluster.records(name)).toEqual(records);
+}
+
+/** Steps 14 to 20. */
+async function runDrill(
+  drill: RaftServers,
+  cluster: RaftServers,
+  backup: string,
+  savedValues: readonly Entry[],
+): Promise<void> {
+  const reference = await cluster.records('node1');
+  await startFromBackup(drill, backup, (await cluster.status('node1')).clusterID);
+  expect(await drill.records('node1')).toEqual(reference);
+  await retry(() => drill.write('node1', savedValues));
+  await restartFromNewSnapshot(drill);
+  expect(await drill.records('node1')).toEqual(new Map([...reference, ...savedValues]));
+  await drill.close();
+}
+
+/** Step 23. */
+async function restartInTurn(cluster: RaftServers, names: readonly Name[]): Promise<void> {
+  const reference = await cluster.records('node1');
+  const leader = await cluster.leader('node1');
+  for (const name of names.toSorted((a, b) => Number(a === leader) - Number(b === leader))) {
+    await cluster.kill(name, 'SIGTERM');
+    await cluster.start(name);
+    await expectEverywhere(cluster, reference);
+  }
+}
+
+it('recovers a value that every server skipped, and keeps later changes', async () => {
+  const cluster = await newProject(SKIPPING);
+  await cluster.bootstrap();
+  const keys = ['skipped', 'changed', 'deleted'];
+  await writeAndSnapshot(
+    cluster,
+    keys.map((key) => [key, REJECTED]),
+  );
+  for (const name of NAMES) {
+    await cluster.kill(name, 'SIGTERM');
+    await cluster.start(name);
+  }
+  await writeAndSnapshot(cluster, [
+    ['changed', '1'],
+    ['deleted', null],
+  ]);
+  expect(await status(cluster)).toContain('the worker thread is unavailable');
+
+  // Steps 3 to 9. The dumps agree, and afterward no server has a snapshot with the values.
+  const saved = copyServers(cluster);
+  await expectEverywhere(cluster, new Map([['changed', '1']]));
+  const backup = await backUp(cluster, saved, NAMES);
+  const drill = await newProject({});
+  for (const name of NAMES) {
+    const states = await restoreSnapshots(drill, join(cluster.directory, name));
+    expect(states.filter(({ records }) => records.has('skipped'))).toEqual([]);
+  }
+
+  // Steps 11 and 12.
+  const copy = join(saved, 'node1');
+  const old = (await restoreSnapshots(drill, copy)).find(({ records }) => records.has('skipped'));
+  if (old === undefined) throw new Error('expected a copied snapshot with the skipped value');
+  const savedValues = [...old.records];
+
+  await runDrill(drill, cluster, backup, savedValues);
+  deploy(cluster.directory, {});
+  await restartInTurn(cluster, NAMES);
+
+  // Steps 24 to 27.
+  const log = await run('log', copy, '--from', String(old.index), '--json');
+  const entries: { index: number; content: string }[] = JSON.parse(log).entries;
+  const later = entries.filter(({ index }) => index > old.index);
+  const untouched = savedValues.filter(
+    ([key]) => !later.some(({ content }) => content.includes(key)),
+  );
+  await retry(() => cluster.write('node1', untouched));
+  await expectEverywhere(
+    cluster,
+    new Map([
+      ['skipped', REJECTED],
+      ['changed', '1'],
+    ]),
+  );
+  await expect.poll(() => status(cluster)).toContain('HEALTHY');
+});
+
+it('keeps a value whose bytes persist lost, and replaces a server that cannot start', async () => {
+  const cluster = await newProject(TRUNCATING);
+  await cluster.bootstrap();
+  await writeAndSnapshot(cluster, [['damaged', REJECTED]]);
+  await writeAndSnapshot(cluster, [['intact', '1']]);
+  expect(await status(cluster)).toContain('#a-snapshot-cannot-be-restored');
+  await cluster.kill('node3', 'SIGTERM');
+  const running: Name[] = ['node1', 'node2'];
+
+  // Steps 3 to 13. Even the fixed release cannot read the snapshots.
+  const first = copyServers(cluster);
+  const savedValues: Entry[] = [['damaged', (await cluster.records('node1')).get('damaged')]];
+  await backUp(cluster, first, running);
+  const drill = await newProject(PARSING);
+  await expect(restoreSnapshots(drill, join(first, 'node1'))).rejects.toThrow('JSON');
+
+  // "If persist lost bytes": delete the value, and start over.
+  await retry(() => cluster.write('node1', [['damaged', null]]));
+  const backup = await backUp(cluster, copyServers(cluster), running);
+  await runDrill(drill, cluster, backup, savedValues);
+
+  // Steps 21 to 23.
+  deploy(cluster.directory, PARSING);
+  await expect(cluster.launch('node3')).rejects.toThrow('failed to restore snapshot');
+  await run('reset', join(cluster.directory, 'node3'));
+  await cluster.start('node3');
+  await restartInTurn(cluster, running);
+
+  // Step 26. The value must then survive a restart from the new snapshots.
+  await writeAndSnapshot(cluster, savedValues);
+  await restartInTurn(cluster, NAMES);
+  await expectEverywhere(
+    cluster,
+    new Map([
+      ['damaged', REJECTED],
+      ['intact', '1'],
+    ]),
+  );
+  await expect.poll(() => status(cluster)).toContain('HEALTHY');
+});
