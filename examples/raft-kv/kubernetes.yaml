@@ -96,7 +96,8 @@ spec:
             timeoutSeconds: 5
           # Keep serving until the Service has stopped sending new connections.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
-          resources: { requests: { cpu: 100m, memory: 256Mi } }
+          # A server with 50 MB of data peaked at 480 MB. See "Size the memory" in the guide.
+          resources: { requests: { cpu: 100m, memory: 1Gi } }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
