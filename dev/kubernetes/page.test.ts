@@ -25,12 +25,13 @@ const IMPATIENT = 'seq() { echo 1; }';
 
 /** Returns the section of an operations page whose heading starts with `title`. */
 function section(title: string, page = 'kubernetes'): string {
-  const sections = readText(`docs/operations/${page}.md`).split(/^##? /m);
+  const sections = readText(`docs/operations/${page}.md`).split(/^##+ /m);
   return sections.find((text) => text.startsWith(title)) ?? '';
 }
 
 function block(title: string, index = 0, page = 'kubernetes'): string {
-  const found = codeBlocks(page, section(title, page))[index];
+  // Blocks in numbered steps are indented.
+  const found = codeBlocks(page, section(title, page).replace(/^ {3}/gm, ''))[index];
   if (found === undefined) throw new Error(`"${title}" has no block ${index}`);
   return found.text;
 }
@@ -43,13 +44,14 @@ function inline(title: string, start: string, pod = ''): string {
 }
 
 /** What the operator's shell has defined so far. */
-let definitions = block('Kubernetes');
+let definitions = block('Set up');
 
 async function run(...lines: string[]): Promise<string> {
   const args = ['-c', [definitions, ...lines].join('\n')];
   const { stdout } = await promisify(execFile)('bash', args, { cwd: KUBE_PROJECT }).catch(
     (error) => {
-      throw new Error(`${lines.join('\n')}\n${error.stdout}${error.stderr}`);
+      // The script is not part of the message, where it would match the errors that it can print.
+      throw new Error(`${error.stdout}${error.stderr}`, { cause: lines.join('\n') });
     },
   );
   return stdout.trim();
@@ -75,10 +77,42 @@ async function get(objects: string, field: string): Promise<string[]> {
 const podUIDs = () => get('pods -l app=kv', '.metadata.uid');
 const status = async (): Promise<Diagnosis> => JSON.parse(await run('status --json || true'));
 
-/** Step 2 of the recovery. There is no terminal, so `--yes` answers the prompt. */
-const recover = () => block('Recover').replace(/-it (.*)/, '$1 --yes');
-/** Step 3 of the recovery. */
-const resume = () => inline('Recover', APPLY);
+/** There is no terminal, so `--yes` answers the prompt. */
+const confirmed = (text: string) => text.replace('exec -it', 'exec').replace('$TLS', '$TLS --yes');
+
+const stopSurvivor = (pod: string) => run(`SURVIVOR=${pod}`, block('Recover from', 0));
+const recover = (pod: string) => run(`SURVIVOR=${pod}`, confirmed(block('Recover from', 2)));
+const resume = () => run(block('Recover from', 3));
+
+function giveUpVolume(pod: string): Promise<string> {
+  const retain = block('Give up').replaceAll('POD', pod);
+  return run('set -e', retain, inline('Give up', 'kubectl delete pvc', pod));
+}
+
+/** Returns a shell expression for the PID of a pod's server, in the node's PID namespace. */
+const serverPID = (pod: string) => `$(pgrep -f '^node .*--name=${pod} ')`;
+
+/** Retries while the pods are starting. */
+const createCluster = () =>
+  waitFor('the cluster', () => sleep(2000).then(() => run(block('Create', 1))));
+
+/** OpenSSL 3.0 cannot backdate a certificate, so a second CA issues one that is due for renewal. */
+async function issueOldCertificate(validDays: number): Promise<void> {
+  const ca = await backdatedCA;
+  const { cert, key } = await ca.member({
+    names: ['server.raft.internal'],
+    ageDays: 89,
+    validDays,
+  });
+  writeFileSync(join(KUBE_PROJECT, 'kv.pem'), String(cert));
+  writeFileSync(join(KUBE_PROJECT, 'kv-key.pem'), String(key));
+}
+const backdatedCA = TestCA.create('backdated', 400, 100);
+
+async function renewSecret(): Promise<void> {
+  await run(block('Create certificates', 1, 'tls').replaceAll('10.0.0.1', 'kv'));
+  await run(block('Enable TLS'));
+}
 
 async function write(host: string, key: string): Promise<boolean> {
   const response = await fetch(`http://${host}/kv${key}`, {
@@ -120,15 +154,15 @@ afterAll(() => writers.stop());
 it('creates the cluster only on request, and only once', async () => {
   await run('kubectl label namespace default pod-security.kubernetes.io/enforce=restricted');
   edit(/^ +requiredDuringScheduling.*\n.*\n/m, '');
-  await run(block('Create'));
+  await run(block('Create'), inline('Create', APPLY));
   await waitFor('the pods', () =>
     run(...PODS.map((pod) => `kubectl logs ${pod} | grep listening &&`), ':'),
   );
   expect(await status()).toMatchObject({ leader: null });
-  await waitFor('the cluster', () => sleep(2000).then(() => run(block('Create', 1))));
+  await createCluster();
   await expect(run(block('Create', 1))).rejects.toThrow('already belongs to a cluster');
   const { clusterID } = await status();
-  await run(block('Create'));
+  await run(block('Create'), inline('Create', APPLY));
   expect(await status()).toMatchObject({ clusterID, health: 'HEALTHY' });
   await run(`kubectl exec kv-0 -- node -e 'fetch("http://kv/ready").then((r) => assert(r.ok))'`);
   services = await get('services --field-selector metadata.name=kv', '.spec.clusterIP');
@@ -157,16 +191,40 @@ it('stops restarting at a broken pod, and refuses steps that would cost the quor
   // The first attempt stops after kv-0, and the second before it.
   await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow('Stopped:');
   const uids = await podUIDs();
-  await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow('Stopped:');
-  await expect(run(inline('Replace', 'remove', 'kv-1'))).rejects.toThrow('writes would stop');
+  await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow(/Waiting: .*kv-0.*Stopped:/s);
+  await expect(run(inline('Replace a lost', 'remove', 'kv-1'))).rejects.toThrow(
+    'writes would stop',
+  );
   expect(await podUIDs()).toEqual(uids);
   expect(uids.slice(1)).toEqual(others);
   edit(/--broken=/, '--bind=');
-  await run(`${APPLY} && kubectl delete pod kv-0 && healthy`);
+  await run(inline('Roll back', APPLY), inline('Roll back', 'kubectl delete', 'kv-0'));
 });
 
-it('restarts every pod', async () => {
+it('stops at a pod that keeps crashing, but not at the crashes of a deleted pod', async () => {
+  const crash = () => run(`kill -KILL ${serverPID('kv-0')}`);
+  for (const count of [1, 2, 3]) {
+    await crash();
+    const restarted = `jsonpath={.status.containerStatuses[0].restartCount}=${count}`;
+    await run(`kubectl wait pod/kv-0 --for '${restarted}' --timeout 2m`);
+    await run('kubectl wait pod/kv-0 --for condition=Ready --timeout 2m');
+  }
+  await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow('kv-0 has crashed repeatedly');
+  // Delete the pod while its server is down, because a clean shutdown would clear the finding.
+  await crash();
+  await run(inline('Roll back', APPLY), inline('Roll back', 'kubectl delete', 'kv-0'));
+  expect((await status()).findings).toContainEqual(expect.objectContaining({ code: 'crash-loop' }));
+});
+
+it('restarts every pod with the loop, and none with `kubectl rollout restart`', async () => {
   const before = await podUIDs();
+  await run(`${inline('Restart', 'kubectl rollout restart')} statefulset kv`);
+  const [generation] = await get('statefulsets', '.metadata.generation');
+  await run(
+    `kubectl wait statefulset/kv --for 'jsonpath={.status.observedGeneration}=${generation}'`,
+  );
+  await run('healthy');
+  expect(await podUIDs()).toEqual(before);
   await run(block('Restart'));
   for (const uid of await podUIDs()) expect(before).not.toContain(uid);
 });
@@ -175,48 +233,85 @@ it('grows to five servers, and shrinks to three but no further', async () => {
   setSize(5);
   await run(inline('Grow', 'healthy'));
   expect((await status()).servers).toHaveLength(5);
-  await run(block('Grow or shrink'));
+  await run(block('Shrink'));
   setSize(3);
   await run(APPLY);
-  await expect(run(block('Grow or shrink'))).rejects.toThrow('Expected replicas to be 5');
+  await expect(run(block('Shrink'))).rejects.toThrow('Expected replicas to be 5');
   expect((await status()).servers).toHaveLength(3);
   expect(await get('pvc', '.metadata.name')).toEqual(PODS.map((pod) => `data-${pod}`));
 });
 
+it('resumes after a smaller `replicas` was applied by mistake', async () => {
+  const { clusterID } = await status();
+  edit(/replicas: 3/, 'replicas: 1');
+  await run(`${APPLY} && kubectl wait pod/kv-1 pod/kv-2 --for delete --timeout 2m`);
+  await expect(run(IMPATIENT, 'healthy')).rejects.toThrow('Found 3 voters, but replicas is 1');
+  edit(/replicas: 1/, 'replicas: 3');
+  await run(inline('Undo', APPLY));
+  expect(await status()).toMatchObject({ clusterID });
+});
+
 it('enables TLS', async () => {
   await run(block('Create certificates', 0, 'tls'));
-  // OpenSSL 3.0 cannot backdate a certificate, so a second CA issues one that is due for renewal.
-  const ca = await TestCA.create('backdated', 400, 100);
-  const names = ['server.raft.internal'];
-  const { cert, key } = await ca.member({ names, ageDays: 89, validDays: 1 });
-  appendFileSync(join(KUBE_PROJECT, 'raft-ca.pem'), `${ca.pem}\n`);
-  writeFileSync(join(KUBE_PROJECT, 'kv.pem'), String(cert));
-  writeFileSync(join(KUBE_PROJECT, 'kv-key.pem'), String(key));
+  appendFileSync(join(KUBE_PROJECT, 'raft-ca.pem'), `${(await backdatedCA).pem}\n`);
+  await issueOldCertificate(1);
   edit(/# (?=- --tls)/g, '');
-  await run(block('Enable TLS'), block('Enable TLS', 1));
+  await run(block('Enable TLS'), block('Enable TLS', 1), block('Enable TLS', 2));
   await expect(run('status')).rejects.toThrow();
-  definitions += /TLS='[^']+'/.exec(block('Enable TLS', 1))?.[0];
+  definitions += block('Enable TLS', 1);
 });
 
 it('renews a certificate that is about to expire', async () => {
   expect(await status()).toMatchObject({ health: 'AT RISK' });
-  await run(block('Create certificates', 1, 'tls').replaceAll('10.0.0.1', 'kv'));
-  await run(block('Enable TLS'), block('Restart'));
+  await renewSecret();
+  await run(block('Restart'));
+  expect(await status()).toMatchObject({ health: 'HEALTHY' });
+});
+
+it('replaces a certificate that has expired', async () => {
+  const lifetimeMs = 60_000;
+  await issueOldCertificate(lifetimeMs / 86_400_000);
+  await Promise.all([run(block('Enable TLS'), 'kubectl delete pods -l app=kv'), sleep(lifetimeMs)]);
+  await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow(/expired.*Stopped:/s);
+  await renewSecret();
+  await run(inline('Replace an expired', 'kubectl delete'));
   expect(await status()).toMatchObject({ health: 'HEALTHY' });
 });
 
 it('replaces a volume', async () => {
   const [before] = (await status()).servers;
-  await run(inline('Replace', 'remove', 'kv-0'));
+  await run(inline('Replace a lost', 'remove', 'kv-0'));
   expect((await status()).servers.map(({ id }) => id)).not.toContain(before?.id);
 });
 
-it('refuses to recover a cluster that has a quorum', async () => {
+it('refuses to recover while the other volumes are in use or could return', async () => {
   const { clusterID } = await status();
-  await expect(run('SURVIVOR=kv-1', recover())).rejects.toThrow('refused:');
-  await run(resume());
+  const unreachable = 'Stopped: kv-1 is unreachable';
+  await stopSurvivor('kv-0');
+  await expect(recover('kv-0')).rejects.toThrow('refused:');
+  await expect(recover('kv-9')).rejects.toThrow('Stopped: kv-9 has no claim');
+
+  // The other pods are partitioned, although `kubectl exec` still works.
+  for (const pod of ['kv-1', 'kv-2']) {
+    await run(`nsenter --target ${serverPID(pod)} --net ip link set eth0 down`);
+    await run(`kubectl exec ${pod} -- sleep 0`);
+  }
+  await expect(recover('kv-0')).rejects.toThrow(unreachable);
+
+  // They are pending, on their old claims.
+  await run('kubectl cordon node && kubectl delete pod kv-1 kv-2');
+  await run('kubectl wait pod/kv-1 --for create && kubectl wait pod/kv-2 --for create');
+  expect(await get('pods -l app=kv', '.status.phase')).toEqual(['Running', 'Pending', 'Pending']);
+  await expect(recover('kv-0')).rejects.toThrow(unreachable);
+
+  // They no longer exist, but their claims do.
+  await run('kubectl scale statefulset kv --replicas 1');
+  await run('kubectl wait pod/kv-1 pod/kv-2 --for delete && kubectl uncordon node');
+  await expect(recover('kv-0')).rejects.toThrow(unreachable);
+
+  await resume();
   const uids = await podUIDs();
-  await run(resume());
+  await resume();
   expect(await podUIDs()).toEqual(uids);
   expect(await status()).toMatchObject({ clusterID });
 });
@@ -224,27 +319,47 @@ it('refuses to recover a cluster that has a quorum', async () => {
 it('recovers from the loss of two volumes', async () => {
   const { clusterID, leader } = await status();
   // Only the leader is certain to have every acknowledged write.
-  const survivor = PODS.find((pod) => leader?.startsWith(pod));
+  const survivor = PODS.find((pod) => leader.startsWith(pod)) ?? '';
   const lost = PODS.filter((pod) => pod !== survivor);
-  await Promise.all(lost.map((pod) => run(inline('Recover', 'kubectl delete pvc', pod))));
-  await run(`SURVIVOR=${survivor}`, recover());
-  await run(resume());
+  await Promise.all(lost.map(giveUpVolume));
+  for (const pod of lost) await waitFor(pod, () => run(`kubectl logs ${pod} | grep listening`));
+  await stopSurvivor(survivor);
+  await run(`SURVIVOR=${survivor}`, block('Recover from', 1));
+  // The page says to repeat this step until cluster DNS has the new addresses.
+  console.log(await waitFor('the recovery', () => recover(survivor)));
+  await resume();
   expect((await status()).clusterID).not.toBe(clusterID);
 });
 
-it('takes a backup that restores the writes made before it', async () => {
+/** Takes a backup, stops the clients, runs `damage`, and restores the backup. */
+async function restoreAfter(damage: (host: string) => Promise<unknown>): Promise<string> {
   const before = new Set(writers.acknowledged.keys());
-  await run(block('Back up'));
+  const file = (await run(block('Back up'), 'echo "$FILE"')).split('\n').at(-1);
   await writers.waitForProgress(5);
-  // Stop the writers, as the runbook says, and let their last requests finish.
+  // Let the last requests of the writers finish.
   const [host = ''] = services.splice(0);
   await sleep(2000);
-  await write(host, '/after-the-backup');
-  await run(`kubectl cp kv-*.tar.gz kv-0:/data/backup.tar.gz &&
-    kubectl exec kv-0 -- node_modules/.bin/quorate restore /data/backup.tar.gz 127.0.0.1:7400 \\
-      --save-to /data/undo.tar.gz --yes $TLS && healthy`);
-  expect((await fetch(`http://${host}/kv/after-the-backup`)).status).toBe(404);
+  const { clusterID } = await status();
+  await damage(host);
+  expect(await run(`FILE=${file}`, inline('Restore', 'npx'))).toContain(clusterID);
+  await run(`FILE=${file}`, inline('Restore', 'kubectl cp'));
+  await run(`CLUSTER_ID=${clusterID}`, confirmed(block('Restore')));
   for (const key of writers.acknowledged.keys())
     if (!before.has(key)) writers.acknowledged.delete(key);
   services.push(host);
+  return host;
+}
+
+it('takes a backup that restores the writes made before it', async () => {
+  const host = await restoreAfter((service) => write(service, '/after-the-backup'));
+  expect((await fetch(`http://${host}/kv/after-the-backup`)).status).toBe(404);
+});
+
+it('rebuilds the cluster from a backup after the loss of all volumes', async () => {
+  const { clusterID } = await status();
+  await restoreAfter(async () => {
+    await Promise.all(PODS.map(giveUpVolume));
+    await createCluster();
+  });
+  expect((await status()).clusterID).not.toBe(clusterID);
 });
