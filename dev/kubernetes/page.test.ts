@@ -81,13 +81,11 @@ const status = async (): Promise<Diagnosis> => JSON.parse(await run('status --js
 const confirmed = (text: string) => text.replace('exec -it', 'exec').replace('$TLS', '$TLS --yes');
 
 const stopSurvivor = (pod: string) => run(`SURVIVOR=${pod}`, block('Recover from', 0));
-const recover = (pod: string) => run(`SURVIVOR=${pod}`, confirmed(block('Recover from', 2)));
+const recover = (pod: string) =>
+  run(`SURVIVOR=${pod}`, block('Recover from', 1), confirmed(block('Recover from', 2)));
 const resume = () => run(block('Recover from', 3));
 
-function giveUpVolume(pod: string): Promise<string> {
-  const retain = block('Give up').replaceAll('POD', pod);
-  return run('set -e', retain, inline('Give up', 'kubectl delete pvc', pod));
-}
+const giveUpVolume = (pod: string) => run(block('Give up').replaceAll('POD', pod));
 
 /** Returns a shell expression for the PID of a pod's server, in the node's PID namespace. */
 const serverPID = (pod: string) => `$(pgrep -f '^node .*--name=${pod} ')`;
@@ -165,6 +163,7 @@ it('creates the cluster only on request, and only once', async () => {
   await run(block('Create'), inline('Create', APPLY));
   expect(await status()).toMatchObject({ clusterID, health: 'HEALTHY' });
   await run(`kubectl exec kv-0 -- node -e 'fetch("http://kv/ready").then((r) => assert(r.ok))'`);
+  expect(await run(`${block('Size').trim()} || true`)).toMatch(/RssAnon:\s+\d+ kB/);
   services = await get('services --field-selector metadata.name=kv', '.spec.clusterIP');
 });
 
@@ -324,7 +323,6 @@ it('recovers from the loss of two volumes', async () => {
   await Promise.all(lost.map(giveUpVolume));
   for (const pod of lost) await waitFor(pod, () => run(`kubectl logs ${pod} | grep listening`));
   await stopSurvivor(survivor);
-  await run(`SURVIVOR=${survivor}`, block('Recover from', 1));
   // The page says to repeat this step until cluster DNS has the new addresses.
   console.log(await waitFor('the recovery', () => recover(survivor)));
   await resume();
@@ -342,8 +340,14 @@ async function restoreAfter(damage: (host: string) => Promise<unknown>): Promise
   const { clusterID } = await status();
   await damage(host);
   expect(await run(`FILE=${file}`, inline('Restore', 'npx'))).toContain(clusterID);
-  await run(`FILE=${file}`, inline('Restore', 'kubectl cp'));
-  await run(`CLUSTER_ID=${clusterID}`, confirmed(block('Restore')));
+  const restore = (from = '') =>
+    run(`FILE=${file} FROM_CLUSTER=${from}`, confirmed(block('Restore')));
+  if ((await status()).clusterID === clusterID) {
+    await restore();
+  } else {
+    await expect(restore()).rejects.toThrow('--from-cluster');
+    await restore(clusterID);
+  }
   for (const key of writers.acknowledged.keys())
     if (!before.has(key)) writers.acknowledged.delete(key);
   services.push(host);
