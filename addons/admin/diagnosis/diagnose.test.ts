@@ -104,6 +104,11 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
   ],
   'growing replication lag': [{}, 'AT RISK server-lagging:c', { a: lags(false, 'c') }],
   'shrinking replication lag': [{}, 'AT RISK server-catching-up:c', { a: lags(true, 'c') }],
+  'shrinking replication lag with a hung apply': [
+    { c: { fsmIndex: 1, applyLagMs: 9000 } },
+    'AT RISK apply-slow:c',
+    { a: lags(true, 'c') },
+  ],
   'replication lag under a Go leader': [{ a: GO, c: { lastIndex: 9 } }, 'AT RISK server-lagging:c'],
   'replication lag under a new leader': [
     { c: { lastIndex: 9 } },
