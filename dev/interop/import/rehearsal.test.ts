@@ -81,6 +81,18 @@ class OmittedField extends State {
   }
 }
 
+/** Its snapshot omits the key that only the client request writes. */
+class OmittedNumber extends State {
+  override snapshot(): FSMSnapshot {
+    const partial = new State();
+    for (const [key, value] of Object.entries(this.dump())) {
+      if (key === REQUEST.key) continue;
+      partial.apply(newLog({ data: Buffer.from(JSON.stringify({ op: 'set', key, value })) }));
+    }
+    return partial.snapshot();
+  }
+}
+
 type SaveFullSnapshot = (raft: Raft, transport: Transport, directory: string) => Promise<void>;
 
 /** Loads the page's function, with its imports pointed at the sources. */
@@ -191,6 +203,9 @@ it('passes only a correct port, and leaves the Go cluster unchanged', async () =
   await importCopy();
   await cp(target, imported, { recursive: true });
 
+  const replaceSnapshots = () =>
+    promisify(execFile)('sh', ['-c', REPLACE_SNAPSHOTS.replaceAll('/srv', root)]);
+
   /** Returns the numbers of the steps whose dumps differ. */
   async function rehearse(port: Port): Promise<number[]> {
     for (const directory of [target, saved]) await rm(directory, { recursive: true, force: true });
@@ -204,8 +219,9 @@ it('passes only a correct port, and leaves the Go cluster unchanged', async () =
       compare(18, state.dump(), data);
       await saveFullSnapshot(raft, transport, saved);
     });
-    await promisify(execFile)('sh', ['-c', REPLACE_SNAPSHOTS.replaceAll('/srv', root)]);
-    await withPort(target, port, async (raft, state) => {
+    await replaceSnapshots();
+    let reference: unknown;
+    await withPort(target, port, async (raft, state, transport) => {
       compare(24, state.dump(), data);
       const { restored, written } = await runGoCopy(saved);
       compare(27, restored, data);
@@ -214,6 +230,15 @@ it('passes only a correct port, and leaves the Go cluster unchanged', async () =
       const replicated = await runGoNonvoter(raft, port);
       compare(36, state.dump(), written);
       compare(38, state.dump(), replicated);
+      reference = state.dump();
+      await rm(saved, { recursive: true });
+      await saveFullSnapshot(raft, transport, saved);
+    });
+    if (failed.length > 0) return failed;
+    await replaceSnapshots();
+    await withPort(target, port, async (_, state) => {
+      const { restored } = await runGoCopy(saved);
+      compare(44, [state.dump(), restored], [reference, reference]);
     });
     return failed;
   }
@@ -223,6 +248,7 @@ it('passes only a correct port, and leaves the Go cluster unchanged', async () =
   expect(await rehearse({ State: MangledBytes })).toEqual([18, 24, 27]);
   expect(await rehearse({ State: OmittedField })).toEqual([24, 27]);
   expect(await rehearse({ State: LenientNumbers, encode: withBigintsAsStrings })).toEqual([38]);
+  expect(await rehearse({ State: OmittedNumber })).toEqual([44]);
 
   // Leave the files of a Persist method that writes nothing.
   const snapshot = join(copy, 'snapshots', Object(meta).id);
