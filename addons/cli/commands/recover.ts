@@ -22,7 +22,8 @@ export function addRecover({ command, terminal }: Program): void {
         throw refusal(asError(error).message, flags.cancel ? tooLate : 'stop the server first');
       });
       if (flags.dryRun) {
-        terminal.print(`ok: nothing was changed; ${wasPending ? 'a' : 'no'} recovery is pending`);
+        const pending = `${wasPending ? 'a' : 'no'} recovery is pending`;
+        terminal.print(`ok: the checks passed, and nothing was changed; ${pending}`);
       } else {
         await warnIfRootOwned(directory, terminal);
       }
