@@ -163,7 +163,7 @@ it('creates the cluster only on request, and only once', async () => {
   await run(block('Create'), inline('Create', APPLY));
   expect(await status()).toMatchObject({ clusterID, health: 'HEALTHY' });
   await run(`kubectl exec kv-0 -- node -e 'fetch("http://kv/ready").then((r) => assert(r.ok))'`);
-  expect(await run(`${block('Size').trim()} || true`)).toMatch(/RssAnon:\s+\d+ kB/);
+  expect(await run(block('Size'))).toMatch(/RssAnon:\s+\d+ kB/);
   services = await get('services --field-selector metadata.name=kv', '.spec.clusterIP');
 });
 
