@@ -6,7 +6,7 @@ import type {
   StatusResponse,
 } from '../../addons/admin/diagnosis/status-responses.ts';
 import { EMPTY_STATUS } from '../../addons/admin/empty-status.ts';
-import { ServerSuffrage } from '../../raft/configuration.ts';
+import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import type { FollowerStatus, NodeStatus } from '../../raft/node-status.ts';
 
 export const NOW_MS = Date.UTC(2026, 11, 26, 3, 26);
@@ -67,7 +67,7 @@ export type HealthCheckOverrides = Partial<Record<string, Partial<HealthCheck> |
 /** Builds the diagnosis input for a healthy cluster led by a and queried via a, plus overrides. */
 export function clusterFixture(
   changes: StatusOverrides = {},
-  members = MEMBERS,
+  members: readonly Server[] = MEMBERS,
   checked: HealthCheckOverrides = {},
 ): DiagnosisInput {
   const servers = members.map(({ id, address }) => {
