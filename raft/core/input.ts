@@ -95,7 +95,7 @@ export type MainInput =
   | ({ readonly kind: 'requestVote' } & Received<RequestVoteRequest>)
   | ({ readonly kind: 'requestPreVote' } & Received<RequestPreVoteRequest>)
   | ({ readonly kind: 'installSnapshot' } & Received<InstallSnapshotRequest>)
-  | ({ readonly kind: 'timeoutNow' } & Received<TimeoutNowRequest>)
+  | ({ readonly kind: 'timeoutNow'; readonly receivedMs: number } & Received<TimeoutNowRequest>)
   | ({ readonly kind: 'voteReply' } & VoteResult<RequestVoteResponse>)
   | ({ readonly kind: 'preVoteReply' } & VoteResult<RequestPreVoteResponse>)
   /** All connections that a server had opened to this one are closed. */

@@ -137,7 +137,12 @@ describe('shutting down', () => {
       becomeShutdown(node, at(6), effects);
     });
     expect([out.list, out.timers]).toEqual([[], []]);
-    step(node, { kind: 'timeoutNow', request: new TimeoutNowRequest(), requestID: 1 });
+    step(node, {
+      kind: 'timeoutNow',
+      request: new TimeoutNowRequest(),
+      requestID: 1,
+      receivedMs: 0,
+    });
     expect(node.role).toBe(RaftState.Shutdown);
   });
 });

@@ -127,7 +127,7 @@ describe('a node that is shut down', () => {
     [{ kind: 'requestVote', request: voteRequestFrom('b', { term: 9 }), requestID: 5 }],
     [{ kind: 'requestPreVote', request: new RequestPreVoteRequest({ term: 9 }), requestID: 5 }],
     [{ kind: 'installSnapshot', request: new InstallSnapshotRequest({ term: 9 }), requestID: 5 }],
-    [{ kind: 'timeoutNow', request: new TimeoutNowRequest(), requestID: 5 }],
+    [{ kind: 'timeoutNow', request: new TimeoutNowRequest(), requestID: 5, receivedMs: 0 }],
   ])('fails peer RPCs: %o', (input) => {
     const node = newNode();
     step(node, { kind: 'shutdown' });

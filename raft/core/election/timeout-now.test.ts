@@ -68,9 +68,9 @@ describe('a server that receives TimeoutNow', () => {
     expect(kindsOf(receiveTimeoutNow(newNode({ servers: nonvoter })))).toEqual(['fail']);
   });
 
-  function deliverTimeoutNow(node: NodeState, rpcHeader: RPCHeader, ms: number) {
+  function deliverTimeoutNow(node: NodeState, rpcHeader: RPCHeader, ms: number, receivedMs = ms) {
     const request = new TimeoutNowRequest({ rpcHeader });
-    return kindsOf(step(node, { kind: 'timeoutNow', request, requestID: 1 }, ms));
+    return kindsOf(step(node, { kind: 'timeoutNow', request, requestID: 1, receivedMs }, ms));
   }
 
   /** Returns a follower whose last contact with leader b was at `ms`. */
@@ -90,6 +90,13 @@ describe('a server that receives TimeoutNow', () => {
     expect(deliverTimeoutNow(resumed, headerOf('b'), 5001)).toEqual(['fail']);
     expect(deliverTimeoutNow(resumed, headerOf('b'), 5900)).toEqual(['fail']);
     expect(deliverTimeoutNow(follower(), headerOf('b'), 10)).toContain('persistHardState');
+  });
+
+  it('rejects a request that waited for longer than an election timeout', () => {
+    const inContact = () =>
+      [0, 800, 1600, 2000].reduce((node, ms) => follower(ms, node), newNode());
+    expect(deliverTimeoutNow(inContact(), headerOf('b'), 2010, 9)).toEqual(['fail']);
+    expect(deliverTimeoutNow(inContact(), headerOf('b'), 2010, 10)).toContain('persistHardState');
   });
 
   it('accepts the request from a new leader, however long the election took', () => {

@@ -37,8 +37,13 @@ function reasonNotToTakeOver(node: NodeState, request: TimeoutNowRequest, now: N
 }
 
 /** Handles TimeoutNow by starting an election without pre-votes. */
-export const onTimeoutNow: Handler<'timeoutNow'> = (node, { request, requestID }, now, out) => {
-  const reason = reasonNotToTakeOver(node, request, now);
+export const onTimeoutNow: Handler<'timeoutNow'> = (node, input, now, out) => {
+  const { request, requestID, receivedMs } = input;
+  // Heartbeats continue while the request waits for a stalled disk, but the leader gives up.
+  const isLate = now.ms - receivedMs > node.config.electionTimeoutMs;
+  const reason = isLate
+    ? 'the request waited on this server for longer than an election timeout'
+    : reasonNotToTakeOver(node, request, now);
   if (reason !== null) {
     const error = new RaftError(
       'ERR_LEADERSHIP_TRANSFER_FAILED',

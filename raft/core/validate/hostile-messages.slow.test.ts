@@ -94,7 +94,9 @@ const input: fc.Arbitrary<MainInput> = fc.oneof(
   vote.map((request) => ({ kind: 'requestVote', request, requestID: 1 }) as const),
   preVote.map((request) => ({ kind: 'requestPreVote', request, requestID: 1 }) as const),
   snapshot.map((request) => ({ kind: 'installSnapshot', request, requestID: 1 }) as const),
-  timeoutNow.map((request) => ({ kind: 'timeoutNow', request, requestID: 1 }) as const),
+  timeoutNow.map(
+    (request) => ({ kind: 'timeoutNow', request, requestID: 1, receivedMs: 0 }) as const,
+  ),
 );
 
 /** Node factories: with and without a snapshot, empty, and leader. */

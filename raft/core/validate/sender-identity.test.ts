@@ -59,7 +59,12 @@ describe('a request carrying the receiver’s own ID', () => {
       request: new InstallSnapshotRequest({ rpcHeader, snapshotVersion: 1, term: 9, ...size }),
       requestID: 7,
     },
-    { kind: 'timeoutNow', request: new TimeoutNowRequest({ rpcHeader }), requestID: 7 },
+    {
+      kind: 'timeoutNow',
+      request: new TimeoutNowRequest({ rpcHeader }),
+      requestID: 7,
+      receivedMs: 0,
+    },
   ];
 
   it.each(requests)('rejects $kind without changing state', (input) => {

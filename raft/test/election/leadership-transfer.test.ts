@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
-import type { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
+import { Gate, type TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrLeadershipTransferInProgress, ErrNotLeader, ErrRaftShutdown } from '../../errors.ts';
 import { TimeoutNowRequest, TimeoutNowResponse } from '../../ports/messages.ts';
@@ -22,6 +22,26 @@ describe('a leadership transfer', () => {
     const { nodes, time, leader, raft } = await cluster(3);
     expect(await time.error(raft.leadershipTransfer())).toBeNull();
     expect(await nodes.leader()).not.toBe(leader);
+    await nodes.close();
+  });
+
+  it('starts no election if its request waited for the disk of the target', async () => {
+    const { nodes, time, leader, raft, target } = await cluster(3);
+    const disk = new Gate();
+    const storeLogs = target.store.storeLogs.bind(target.store);
+    target.store.storeLogs = async (logs) => {
+      await disk.pass();
+      return storeLogs(logs);
+    };
+    await time.result(raft.apply(utf8('x')));
+    await time.until(() => disk.waiting === 1);
+    const term = raft.currentTerm();
+    const request = new TimeoutNowRequest({ rpcHeader: { ...headerOf(leader.id), addr: null } });
+    const outcome = leader.transport.timeoutNow(target.id, target.address, request).catch(String);
+    await time.pass(100);
+    disk.open();
+    expect(await time.result(outcome)).toContain('longer than an election timeout');
+    expect(target.raft.currentTerm()).toBe(term);
     await nodes.close();
   });
 

@@ -183,6 +183,7 @@ describe('an RPC response', () => {
         kind: 'timeoutNow',
         request: new TimeoutNowRequest({ rpcHeader }),
         requestID: 7,
+        receivedMs: 0,
       },
       headerOf('a'),
     ],
