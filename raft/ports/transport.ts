@@ -123,6 +123,8 @@ export interface Transport {
    * copy of quorate that created a built-in transport.
    */
   readonly sharedRead?: SharedRead | undefined;
+  /** @internal Caches the DNS result for `peer`, so that a later dial need not wait for DNS. */
+  prefetchDNS?(peer: PeerName, signal: AbortSignal): Promise<void>;
   /** Returns the channel of incoming requests, the same on every call. Go: `Transport.Consumer`. */
   consumer(): Channel<RPC>;
   /** Returns the address at which peers reach this node. Go: `Transport.LocalAddr`. */
@@ -308,7 +310,10 @@ export interface AppendFuture {
   response(): AppendEntriesResponse;
 }
 
-/** Looks up the address of a server for each connection. Go: `ServerAddressProvider`. */
+/**
+ * Looks up the address of a server for each connection. A node also asks for the other voters'
+ * addresses about every 30 seconds, to resolve their hostnames. Go: `ServerAddressProvider`.
+ */
 export interface ServerAddressProvider {
   /**
    * Returns the current address of `id`. If this fails, the address in the configuration is used.

@@ -33,6 +33,7 @@ import { Requests } from './main-loop/requests.ts';
 import { PeerFailures } from './metrics/peer-failures.ts';
 import type { Telemetry } from './metrics/telemetry.ts';
 import { Observers } from './observers.ts';
+import { DNSPrefetcher } from './replication/dns-prefetcher.ts';
 import { Outbound } from './replication/outbound.ts';
 import { PeerSenders } from './replication/peer-sender.ts';
 import type { NodeContext } from './shared/context.ts';
@@ -80,6 +81,7 @@ export class NodeRunner implements NodeContext {
   readonly restores: UserRestores;
   readonly #writer: StoreWriter;
   readonly #peers: PeerSenders;
+  readonly #dns = new DNSPrefetcher(this);
   readonly #snapshotSender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   readonly #inbound: Inbound;
@@ -364,6 +366,7 @@ export class NodeRunner implements NodeContext {
     const losesLeader = state.leaderAddress === '' && this.#published.leaderAddress !== '';
     if (losesLeader) this.#leaderLostMs = this.clock.monotonicMs();
     this.#published = state;
+    this.#dns.update();
     if (this.#publishWaiters.length === 0) return;
     for (const wake of this.#publishWaiters.splice(0)) wake();
   }

@@ -189,6 +189,11 @@ export class MessageStreamLayer implements StreamLayer {
     });
   }
 
+  /** @internal */
+  get prefetchDNS(): StreamLayer['prefetchDNS'] {
+    return this.#fallback?.prefetchDNS?.bind(this.#fallback);
+  }
+
   /** Passes the node's logger to the fallback layer. */
   useLogger(logger: Logger): void {
     if (supportsLogger(this.#fallback)) this.#fallback.useLogger(logger);

@@ -1,5 +1,5 @@
 import type { LookupAddress } from 'node:dns';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { newVirtualClock, type VirtualClock } from '../../testing/kit/virtual-clock.ts';
 import { HostLookup } from './host-lookup.ts';
 
@@ -41,16 +41,18 @@ class FakeResolver {
 let clock: VirtualClock;
 let resolver: FakeResolver;
 let lookup: HostLookup;
+let maxThreads: number;
 const neverAborted = (): AbortSignal => new AbortController().signal;
 
 beforeEach(() => {
   clock = newVirtualClock();
+  maxThreads = 1;
   resolver = new FakeResolver(clock);
   lookup = new HostLookup(resolver.system.bind(resolver), clock);
   for (const name of ['a', 'b', 'c']) resolver.addresses.set(name, `10.0.0.${name}`);
 });
 afterEach(() => {
-  expect(resolver.peakThreads).toBeLessThanOrEqual(1);
+  expect(resolver.peakThreads).toBeLessThanOrEqual(maxThreads);
 });
 
 /** Resolves `name` and returns the elapsed milliseconds. */
@@ -148,5 +150,52 @@ describe('HostLookup', () => {
     resolver.unresponsive.add('dead');
     void lookup.find('dead', neverAborted()).catch(() => {});
     expect(await timeLookup('a')).toBeLessThan(DNS_TIMEOUT_MS + 10);
+  });
+});
+
+describe('HostLookup.prefetch', () => {
+  const prefetch = (name: string, signal = neverAborted()) => lookup.prefetch(`${name}:1`, signal);
+
+  it('caches a name for a dial during a DNS outage, and keeps it if a refresh fails', async () => {
+    await prefetch('a');
+    resolver.unresponsive.add('a');
+    await prefetch('a');
+    expect(await timeLookup('a')).toBeLessThan(250);
+  });
+
+  it('does not delay a dial behind dead names, even if its own name is queued', async () => {
+    maxThreads = 2;
+    for (const name of ['dead1', 'dead2']) resolver.unresponsive.add(name);
+    for (const name of ['dead1', 'dead2', 'a']) void prefetch(name);
+    await clock.sleep(5);
+    expect(await timeLookup('a')).toBe(1);
+  });
+
+  it('shares one thread with the dials of the same name', async () => {
+    resolver.unresponsive.add('dead');
+    const dial = () => lookup.find('dead', neverAborted()).catch(() => {});
+    await Promise.all([dial(), prefetch('dead')]);
+    await Promise.all([prefetch('dead'), clock.sleep(5).then(dial)]);
+    expect(resolver.queries).toEqual(['dead', 'dead']);
+  });
+
+  it('skips queued names once it is aborted', async () => {
+    const stop = new AbortController();
+    resolver.unresponsive.add('dead');
+    clock.setTimer(5, () => stop.abort());
+    await Promise.all(['dead', 'a'].map((name) => prefetch(name, stop.signal)));
+    expect(resolver.queries).toEqual(['dead']);
+  });
+
+  it('does nothing for IP addresses', async () => {
+    await Promise.all([prefetch('10.0.0.1'), prefetch('[::1]')]);
+    expect(resolver.queries).toEqual([]);
+  });
+
+  it('does nothing if the thread pool is small', async () => {
+    vi.stubEnv('UV_THREADPOOL_SIZE', '2');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await prefetch('a');
+    expect(resolver.queries).toEqual([]);
   });
 });

@@ -1,16 +1,20 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
-import type { LookupFunction } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 import { onAbort } from '../../internal/abort.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { setBounded } from '../../internal/set-bounded.ts';
+import { poolThreads } from '../../internal/thread-pool.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { asError, hasCode } from '../../raft/errors.ts';
+import { splitHostPort } from './socket-address.ts';
 
 /** How long a caller waits for a lookup before falling back to cached addresses. */
 const CACHE_FALLBACK_MS = 200;
 /** Maximum number of cached names. */
 const MAX_CACHED_NAMES = 1000;
+/** In a smaller pool, a prefetch that hangs could delay a dial or a log write. */
+const MIN_PREFETCH_POOL_THREADS = 4;
 
 /** The system resolver, which blocks a thread until it returns and cannot be canceled. */
 type SystemLookup = (name: string) => Promise<LookupAddress[]>;
@@ -26,6 +30,7 @@ interface SharedLookup {
  * Resolves hostnames one at a time. Each lookup blocks a libuv pool thread, for ten seconds or more
  * if DNS is unresponsive. Log writes use the same pool, so concurrent lookups for a few dead
  * members would stall all writes. Falls back to cached addresses if a lookup is slow or fails.
+ * Prefetches have a second queue, so that a dial never waits for the prefetch of another name.
  */
 export class HostLookup {
   readonly #system: SystemLookup;
@@ -34,6 +39,7 @@ export class HostLookup {
   readonly #cache = new Map<string, LookupAddress[]>();
   /** Resolves when the last queued lookup finishes. */
   #queue: Promise<unknown> = Promise.resolve();
+  #prefetchQueue: Promise<void> = Promise.resolve();
 
   constructor(
     system: SystemLookup = (name) => dns.lookup(name, { all: true }),
@@ -76,8 +82,27 @@ export class HostLookup {
     return await outcome.promise.finally(() => timer?.cancel());
   }
 
+  /** Refreshes the cache for the hostname in `address`, unless `signal` is aborted first. */
+  async prefetch(address: string, signal: AbortSignal): Promise<void> {
+    const { host } = splitHostPort(address);
+    if (isIP(host) !== 0 || poolThreads() < MIN_PREFETCH_POOL_THREADS) return;
+    this.#prefetchQueue = this.#prefetchQueue.then(async () => {
+      if (signal.aborted || this.#lookups.has(host)) return;
+      const lookup = this.#startAfter(Promise.resolve(), host);
+      lookup.callers += 1;
+      await lookup.result.catch(() => {});
+    });
+    await this.#prefetchQueue;
+  }
+
   #enqueue(name: string): SharedLookup {
-    const result = this.#queue.then(async () => {
+    const lookup = this.#startAfter(this.#queue, name);
+    this.#queue = lookup.result.catch(() => {});
+    return lookup;
+  }
+
+  #startAfter(previous: Promise<unknown>, name: string): SharedLookup {
+    const result = previous.then(async () => {
       try {
         return lookup.callers === 0 ? [] : await this.#query(name);
       } finally {
@@ -86,7 +111,6 @@ export class HostLookup {
     });
     const lookup: SharedLookup = { result, callers: 0 };
     this.#lookups.set(name, lookup);
-    this.#queue = result.catch(() => {});
     return lookup;
   }
 

@@ -101,6 +101,10 @@ export interface StreamLayer {
    * @param signal cancels the dial when aborted
    */
   dial(address: ServerAddress, timeout: number, signal?: AbortSignal): Promise<StreamConnection>;
+  /** @internal Caches the DNS result for `address`, so that a later dial need not wait for DNS. */
+  readonly prefetchDNS?:
+    | ((address: ServerAddress, signal: AbortSignal) => Promise<void>)
+    | undefined;
 }
 
 const CONNECTION_METHODS: readonly (keyof StreamConnection)[] = [

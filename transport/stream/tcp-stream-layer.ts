@@ -82,6 +82,11 @@ export class TCPStreamLayer implements StreamLayer {
     } as const;
     return openSocket((options) => net.connect(options), dialOptions);
   }
+
+  /** @internal */
+  prefetchDNS(address: ServerAddress, signal: AbortSignal): Promise<void> {
+    return this.#resolver.prefetch(address, signal);
+  }
 }
 
 /**

@@ -219,6 +219,11 @@ export class TLSStreamLayer implements StreamLayer {
     }, dialOptions);
   }
 
+  /** @internal */
+  prefetchDNS(address: ServerAddress, signal: AbortSignal): Promise<void> {
+    return hostLookup.prefetch(address, signal);
+  }
+
   /**
    * Replaces the credentials, so that a certificate can be renewed or revoked while the node runs.
    * `serverName`, `allowedNames`, `readerCA` and `minVersion` are updated if provided;

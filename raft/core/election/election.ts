@@ -78,7 +78,7 @@ function startPreVote(node: NodeState, candidacy: Candidacy, now: Now, out: Effe
 }
 
 /** The other voters, each with the address to try next. */
-function otherVoters({ configurations, self, addresses }: NodeState): readonly PeerName[] {
+export function otherVoters({ configurations, self, addresses }: NodeState): readonly PeerName[] {
   return votersOf(configurations.latest)
     .filter(({ id }) => id !== self.id)
     .map((server) => ({ id: server.id, address: addresses.of(server) }));
