@@ -1,5 +1,6 @@
 /** Validates a value before encoding, rejecting anything that msgpackr would not round-trip. */
 
+import { BytesPlaceholder, DatePlaceholder, NegativeZero } from './placeholders.ts';
 import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,
@@ -22,9 +23,6 @@ const BATCH_ELEMENTS = 65_536;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
 const TIMESTAMP_FIELDS = ['nanoseconds', 'zoneOffsetSeconds'];
-
-/** A placeholder for -0, which msgpackr would encode as 0. */
-export class NegativeZero {}
 
 /** Limits on the path segments, and the characters per key, shown in an error message. */
 const MAX_SHOWN_SEGMENTS = 12;
@@ -278,12 +276,12 @@ export class ValueValidator {
       throw new UnsupportedValue(`more than ${MAX_BYTES} bytes in total`);
   }
 
-  #bytes(bytes: Uint8Array): Uint8Array {
-    // msgpackr trusts these properties: a forged length would leak stale bytes from its buffer.
-    const isChanged = Object.hasOwn(bytes, 'byteLength') || Object.hasOwn(bytes, 'constructor');
+  #bytes(bytes: Uint8Array): BytesPlaceholder {
+    // A forged length would leak stale bytes from msgpackr's buffer.
+    const isChanged = Object.hasOwn(bytes, 'byteLength');
     const plain = !isChanged && bytes instanceof Uint8Array ? bytes : new Uint8Array(bytes);
     this.count(BYTE_ARRAY_COST, plain.byteLength);
-    return plain;
+    return new BytesPlaceholder(plain);
   }
 }
 
@@ -303,10 +301,10 @@ function isTimestamp(date: object): boolean {
   return TIMESTAMP_FIELDS.every((field) => Object.hasOwn(date, field));
 }
 
-function checkedDate(date: object): Date {
+function checkedDate(date: object): DatePlaceholder {
   // A `Timestamp` is encoded as a plain `Date`, without its nanoseconds and zone offset.
   assertNoExtraKeys(date, isTimestamp(date) ? TIMESTAMP_FIELDS.length : 0, 'a Date');
   const timeMs = Date.prototype.getTime.call(date);
   if (Number.isNaN(timeMs)) throw new UnsupportedValue('an invalid Date');
-  return new Date(timeMs);
+  return new DatePlaceholder(timeMs);
 }

@@ -1,12 +1,15 @@
 // This sub-path loads no native code, unlike the package's root.
 import { Unpackr } from 'msgpackr/unpack';
 import { MsgpackError } from '../msgpack/error.ts';
+import { isDate } from '../type-guards.ts';
 import { scanValue } from './scan-value.ts';
 import { MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
 
 /** Setting this index switches an object's elements to V8's sparse dictionary mode. */
 const SPARSE_INDEX = 2 ** 30;
 const NIL = Uint8Array.of(0xc0);
+const DATE = Uint8Array.of(0xd6, 0xff, 0, 0, 0, 1);
+const UNDEFINED = Uint8Array.of(0xd4, 0, 0);
 
 const asObjects = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: true });
 const asViews = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: false });
@@ -54,8 +57,23 @@ export function viewValue(bytes: Uint8Array, limits: ValueLimits): unknown {
   return read(asViews, bytes, limits);
 }
 
+/** Throws if the application has replaced msgpackr's process-wide decoder for `sample`. */
+function assertBuiltIn(name: string, sample: Uint8Array, isExpected: (value: unknown) => boolean) {
+  try {
+    if (isExpected(asObjects.unpack(sample))) return;
+  } catch {
+    // The built-in decoder does not throw.
+  }
+  throw new Error(
+    `cannot decode ${name}, because the application has replaced msgpackr's extension type ` +
+      `${sample[1]}; pass a type from 1 to 100 to addExtension()`,
+  );
+}
+
 function read(unpackr: Unpackr, bytes: Uint8Array, limits: ValueLimits): unknown {
-  const { hasSpecialKey } = scanValue(bytes, limits);
+  const { hasSpecialKey, hasDate, hasUndefined } = scanValue(bytes, limits);
+  if (hasDate) assertBuiltIn('a Date', DATE, (date) => isDate(date) && date.getTime() === 1000);
+  if (hasUndefined) assertBuiltIn('undefined', UNDEFINED, (value) => value === undefined);
   // Pass a fresh view: msgpackr adds a property to its input, and returns `Buffer`s for a `Buffer`.
   const input = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
   const value: unknown = hasSpecialKey

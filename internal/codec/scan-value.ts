@@ -8,19 +8,26 @@ import {
   BYTE_ORDER_MARK,
   EMPTY_OBJECT_COST,
   MAX_KEY_LENGTH,
+  TIMESTAMP_EXTENSION,
   type ValueLimits,
 } from './value-format.ts';
 
 /** The extension type of `undefined` in msgpackr. Its data is one byte, 0. */
 const UNDEFINED_EXTENSION = 0;
-/** The msgpack timestamp extension type, -1. */
-const TIMESTAMP_EXTENSION = 0xff;
 const MAX_TIME_MS = 8.64e15;
 /** Up to this size, an ASCII check in a loop is faster than calling `TextDecoder`. */
 const SHORT_STRING_BYTES = 128;
 const PROTO_KEY = new TextEncoder().encode('__proto__');
 
 const textDecoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
+
+/** What a value contains that needs care when it is decoded. */
+interface ScanResult {
+  /** True for the key `__proto__` or an all-digit key. */
+  hasSpecialKey: boolean;
+  hasDate: boolean;
+  hasUndefined: boolean;
+}
 
 class ValueScanner {
   readonly #bytes: Uint8Array;
@@ -29,18 +36,18 @@ class ValueScanner {
   #elementCount = 0;
   /** The total number of elements declared by the headers seen so far. */
   #declared = 0;
-  #hasSpecialKey = false;
+  readonly #found: ScanResult = { hasSpecialKey: false, hasDate: false, hasUndefined: false };
 
   constructor(bytes: Uint8Array, limits: ValueLimits) {
     this.#bytes = bytes;
     this.#limits = limits;
   }
 
-  run(): { hasSpecialKey: boolean } {
+  run(): ScanResult {
     this.#value(0);
     const rest = this.#bytes.length - this.#offset;
     if (rest > 0) throw new MsgpackError(`the value has ${rest} trailing bytes`);
-    return { hasSpecialKey: this.#hasSpecialKey };
+    return this.#found;
   }
 
   #value(depth: number): void {
@@ -80,7 +87,11 @@ class ValueScanner {
     if (isShort || (head >= 0xd9 && head <= 0xdb)) {
       const sizeBytes = isShort ? head & 0x1f : this.#uint(1 << (head - 0xd9));
       const length = this.#string(sizeBytes);
-      this.#hasSpecialKey ||= isSpecialKey(this.#bytes, this.#offset - sizeBytes, this.#offset);
+      this.#found.hasSpecialKey ||= isSpecialKey(
+        this.#bytes,
+        this.#offset - sizeBytes,
+        this.#offset,
+      );
       if (length <= MAX_KEY_LENGTH) return;
     }
     throw new MsgpackError(`a key must be a string of at most ${MAX_KEY_LENGTH} characters`);
@@ -109,6 +120,7 @@ class ValueScanner {
   #extension(sizeBytes: number): void {
     const type = this.#uint(1);
     const isTime = type === TIMESTAMP_EXTENSION;
+    this.#found[isTime ? 'hasDate' : 'hasUndefined'] = true;
     if (type === UNDEFINED_EXTENSION && sizeBytes === 1 && this.#uint(1) === 0) return;
     if (isTime && sizeBytes === 4) this.#skip(4);
     else if (isTime && sizeBytes === 8) {
@@ -182,10 +194,7 @@ function checkTime(nanoseconds: number, seconds: number): void {
   throw new MsgpackError(`a timestamp of ${seconds} s and ${nanoseconds} ns is not a valid Date`);
 }
 
-/**
- * Throws a `MsgpackError` unless the bytes are exactly one value that `writeValue` would accept.
- * A special key is `__proto__` or an all-digit key.
- */
-export function scanValue(bytes: Uint8Array, limits: ValueLimits): { hasSpecialKey: boolean } {
+/** Throws a `MsgpackError` unless the bytes are exactly one value that `writeValue` would accept. */
+export function scanValue(bytes: Uint8Array, limits: ValueLimits): ScanResult {
   return new ValueScanner(bytes, limits).run();
 }

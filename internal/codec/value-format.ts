@@ -22,6 +22,9 @@ export const EMPTY_OBJECT_COST = 2;
  */
 export const MAX_KEY_LENGTH = 16_000;
 
+/** The msgpack timestamp extension type, -1. */
+export const TIMESTAMP_EXTENSION = 0xff;
+
 /** msgpackr drops this character from the start of a long string. */
 export const BYTE_ORDER_MARK = 0xfeff;
 

@@ -1,27 +1,23 @@
 // This sub-path loads no native code, unlike the package's root.
 import { addExtension, Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
-import { Container, NegativeZero, ValueValidator } from './check-value.ts';
+import { Container, ValueValidator } from './check-value.ts';
+import { type Allocate, Placeholder } from './placeholders.ts';
 import { MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
 
 const INITIAL_BUFFER_BYTES = 8192;
-const NEGATIVE_ZERO = Uint8Array.of(0xcb, 0x80, 0, 0, 0, 0, 0, 0, 0);
 
-/** The callback through which a msgpackr extension reserves space in the output buffer. */
-type Allocate = (sizeBytes: number) => { target: Uint8Array; position: number };
-
-/**
- * Writes -0 as a plain double, using the undeclared signature of msgpackr's built-in extensions.
- */
-function packNegativeZero(_zero: NegativeZero, allocate: Allocate): unknown {
-  const { target, position } = allocate(NEGATIVE_ZERO.length);
-  target.set(NEGATIVE_ZERO, position);
+/** Uses the undeclared signature of msgpackr's built-in extensions. */
+function packPlaceholder(value: Placeholder, allocate: Allocate): unknown {
+  value.pack(allocate);
   return null;
 }
 
 // Extensions are process-wide, but these classes are private, so other users are unaffected.
 addExtension({ Class: Container, write: (container: Container) => container.open() });
 // msgpackr requires a type code. 0x100 does not fit in a byte, so it cannot collide with another.
-addExtension({ Class: NegativeZero, type: 0x100, pack: packNegativeZero as () => Uint8Array });
+addExtension({ Class: Placeholder, type: 0x100, pack: packPlaceholder as () => Uint8Array });
+// msgpackr selects an extension with `instanceof`, and the application may have one for `Object`.
+for (const { prototype } of [Container, Placeholder]) Object.setPrototypeOf(prototype, null);
 
 // Disable records to produce plain msgpack that other languages can read.
 const packr = new Packr({ useRecords: false, useToJSON: false });
