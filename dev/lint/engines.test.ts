@@ -1,4 +1,4 @@
-import { subset } from 'semver';
+import { satisfies, subset } from 'semver';
 import { expect, it } from 'vitest';
 import { readText } from './source-tree.ts';
 
@@ -16,4 +16,10 @@ it.each(NODE_RANGES)('locks only packages that support Node.js %s', (range) => {
     .filter(([, { engines }]) => !subset(range, engines?.node ?? '*'))
     .map(([path, { engines }]) => `${path} requires ${engines?.node}`);
   expect(unsupported).toEqual([]);
+});
+
+it('admits those versions, but not Node.js 22.7.0, which corrupts UTF-8', () => {
+  const { engines }: { engines: { node: string } } = JSON.parse(readText('package.json'));
+  expect(NODE_RANGES.filter((range) => !subset(range, engines.node))).toEqual([]);
+  expect(satisfies('22.7.0', engines.node)).toBe(false);
 });
