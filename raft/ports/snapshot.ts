@@ -96,8 +96,9 @@ export interface SnapshotSink {
    *
    * The built-in sinks copy the chunk during the call, so the caller may reuse it immediately, as
    * in Go. Await each write anyway, or the copies accumulate in memory. The sink that `persist`
-   * receives does not copy a chunk larger than 4 MiB. If such a chunk changes before its write
-   * resolves, the write rejects with `ERR_INVALID_ARGUMENT`, and the snapshot fails.
+   * receives does not copy a chunk larger than 4 MiB, so never change such a chunk before its write
+   * resolves. A change to its first 32 MiB rejects the write with `ERR_INVALID_ARGUMENT`, and fails
+   * the snapshot. A change beyond that is not detected.
    */
   write(chunk: Uint8Array): Promise<number>;
   /**

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { turn } from '../../../dev/fixtures/runtime.ts';
 import { createSinkStream } from '../../../snapshot/sink-stream.ts';
+import { codeOf } from '../../errors.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { MemorySink, persistInto } from './persist.ts';
-import { MAX_CHUNK_BYTES } from './slicing-writer.ts';
+import { CHECKED_BYTES, MAX_CHUNK_BYTES } from './slicing-writer.ts';
 
 it('rejects a snapshot whose sink stream is still open when persist() returns', async () => {
   const persist = (sink: SnapshotSink) => void createSinkStream(sink).write('first half');
@@ -59,6 +60,18 @@ describe('a chunk that is too large to copy', () => {
       large[3_000_001] = 0;
     });
     await expect(persisting).rejects.toThrow('await sink.write()');
+  });
+
+  it.each([
+    [CHECKED_BYTES - 1, 'ERR_INVALID_ARGUMENT'],
+    [CHECKED_BYTES, 'stored'],
+  ])('is checked only up to a limit: a change at offset %i is %s', async (offset, outcome) => {
+    const large = new Uint8Array(CHECKED_BYTES + 1);
+    const persisting = written((sink) => {
+      void sink.write(large);
+      large[offset] = 1;
+    });
+    expect(await persisting.then(() => 'stored', codeOf)).toBe(outcome);
   });
 
   it('is not written after persist() has failed', async () => {

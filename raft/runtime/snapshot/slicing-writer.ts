@@ -6,6 +6,8 @@ import { isBytes } from '../../../internal/type-guards.ts';
 /** Larger chunks are written in slices. */
 export const MAX_CHUNK_BYTES = 4 * 2 ** 20;
 const SLICE_BYTES = 2 ** 20;
+/** Only this much of a chunk is checked for changes, because the first pass blocks the event loop. */
+export const CHECKED_BYTES = 32 * SLICE_BYTES;
 
 /**
  * Passes an FSM's writes to a sink in order, and slices large chunks. A sink copies what it
@@ -26,7 +28,7 @@ export class SlicingWriter {
     const isLarge = chunk.length > MAX_CHUNK_BYTES;
     if (!isLarge && this.#queued === null) return this.#write(chunk);
     const bytes = isLarge ? chunk : copyBytes(chunk);
-    const result = this.#writeSlices(this.#queued, bytes, crc32(bytes));
+    const result = this.#writeSlices(this.#queued, bytes, crc32(bytes.subarray(0, CHECKED_BYTES)));
     this.#queued = result;
     return result.finally(() => {
       if (this.#queued === result) this.#queued = null;
@@ -39,7 +41,7 @@ export class SlicingWriter {
     for (let offset = 0; offset < chunk.length; offset += SLICE_BYTES) {
       const slice = chunk.subarray(offset, offset + SLICE_BYTES);
       await this.#write(slice);
-      crc = crc32(slice, 0, slice.length, crc);
+      if (offset < CHECKED_BYTES) crc = crc32(slice, 0, slice.length, crc);
     }
     if (crc === expectedCRC) return chunk.length;
     throw invalidArgument('a chunk larger than 4 MiB changed during its write: await sink.write()');
