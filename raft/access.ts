@@ -34,6 +34,8 @@ export interface NodeAccess extends StateSource {
   labelPeers(labelOf: (peer: ServerID) => string): void;
   /** Sets or clears the barrier reader. Setting one after shutdown throws `ErrRaftShutdown`. */
   readAtBarrier(reader: BarrierReader | null): void;
+  /** True while the FSM has a snapshot open, so that a barrier reader would get no state. */
+  isSnapshotOpen(): boolean;
   /** Appends a barrier tagged with `mark`; resolves with its index once applied. Leader only. */
   barrier(mark: Uint8Array | null): Promise<number>;
   /**
@@ -63,6 +65,7 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
       if (reader !== null && runner.isStopped) throw ErrRaftShutdown;
       runner.fsm.barrierReads.setReader(reader);
     },
+    isSnapshotOpen: () => runner.fsm.barrierReads.isBusy,
     async barrier(extensions) {
       const future = runner.requests.propose(
         { type: LogType.LogBarrier, data: null, extensions },

@@ -14,6 +14,12 @@ import { checkSnapshot, type FSM, type FSMSnapshot } from './fsm.ts';
  */
 const indirectCalls = sharedByCopies('indirectSnapshotCalls', { count: 0 });
 
+/**
+ * The `persist` functions of snapshots that are already encoded, so that no command can change them.
+ * A wrapper that replaces `persist` may read the live state, and is not in this set.
+ */
+export const encodedSnapshots = new WeakSet<FSMSnapshot['persist']>();
+
 /** Makes calls to `fsm.snapshot()` visible to {@link callSnapshot}. `fsm` must be extensible. */
 export function watchSnapshotCalls(fsm: FSM): void {
   const original = fsm.snapshot;
@@ -33,5 +39,8 @@ export async function callSnapshot(
   const hasBuilder = capabilitiesOf(fsm).builder !== null;
   if (hasBuilder) indirectCalls.count = before;
   const snapshot = checkSnapshot(await result);
-  return { snapshot, hasBuilder, isIsolated: !hasBuilder && indirectCalls.count === before };
+  const isIsolated = hasBuilder
+    ? encodedSnapshots.has(snapshot.persist)
+    : indirectCalls.count === before;
+  return { snapshot, hasBuilder, isIsolated };
 }

@@ -4,6 +4,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { throwIfError } from '../errors.ts';
 import type { FSMSnapshot } from '../ports/fsm.ts';
 import type { MaybePromise } from '../ports/log.ts';
+import { encodedSnapshots } from '../ports/unisolated-snapshots.ts';
 import { type ItemEncoding, writeItems } from './item-frames.ts';
 
 /** The state as a sequence of items, such as an array, `Map`, `CowMapSnapshot` or generator. */
@@ -39,7 +40,9 @@ export async function captureItems(
     };
   }
   try {
-    return await writeToMemory(items, encoding);
+    const snapshot = await writeToMemory(items, encoding);
+    encodedSnapshots.add(snapshot.persist);
+    return snapshot;
   } finally {
     await items.release?.();
   }

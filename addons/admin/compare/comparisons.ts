@@ -15,7 +15,7 @@ export interface ComparisonProgress {
   readonly digest: Digest | null;
   /** Why this server is not compared. */
   readonly failure: string | null;
-  /** True if the failure is transient and the comparison can be retried soon. */
+  /** True while the server has a snapshot open, so that it could not hash its state at a barrier. */
   readonly isBusy: boolean;
 }
 
@@ -27,7 +27,6 @@ interface Comparison {
   index: number;
   state: HashedState | null;
   failure: string | null;
-  isBusy: boolean;
 }
 
 /** Returns the `extensions` value that identifies the named comparison's barrier. */
@@ -41,7 +40,7 @@ function failed(failure: string): ComparisonProgress {
 
 async function hash(comparison: Comparison, index: number, parts: StateParts | null) {
   comparison.index = index;
-  if (parts === null) return void Object.assign(comparison, { failure: BUSY, isBusy: true });
+  if (parts === null) return void Object.assign(comparison, { failure: BUSY });
   try {
     const state = new HashedState();
     for await (const part of parts) state.add(part);
@@ -66,7 +65,7 @@ export class Comparisons {
   /** Makes `raft` hash its state at the barrier with this name. Replaces any open comparison. */
   open(raft: Raft, name: string): void {
     this.end();
-    const unread = { index: 0, state: null, failure: null, isBusy: false };
+    const unread = { index: 0, state: null, failure: null };
     const open: Comparison = { name, raft, expiry: null, ...unread };
     raft.access.readAtBarrier({
       mark: barrierMarker(name),
@@ -82,7 +81,8 @@ export class Comparisons {
     if (open === null) return failed(NOT_OPEN);
     if (open.index !== index && open.raft.status().fsmIndex >= index)
       return failed(BARRIER_SKIPPED);
-    return { digest: open.state?.digest() ?? null, failure: open.failure, isBusy: open.isBusy };
+    const isBusy = open.raft.access.isSnapshotOpen();
+    return { digest: open.state?.digest() ?? null, failure: open.failure, isBusy };
   }
 
   /** `null` if there are too many items, or the comparison has ended. */

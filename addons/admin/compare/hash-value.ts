@@ -23,7 +23,8 @@ export class Hasher {
 
   /** The hash does not depend on how the bytes are divided among calls. */
   addBytes(bytes: Uint8Array): void {
-    for (const byte of bytes) this.#add(byte);
+    // An iterator takes twice as long, and commands may be paused.
+    for (let at = 0; at < bytes.length; at += 1) this.#add(bytes[at] ?? 0);
   }
 
   addText(text: string): void {

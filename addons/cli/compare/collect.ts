@@ -58,8 +58,6 @@ function skipReason({ servers }: StatusResponses, { id }: Server): string | null
 class Collector {
   readonly digests = new Map<ServerID, Digest>();
   readonly skipped = new Map<ServerID, string>();
-  /** A member was skipped because it was writing a snapshot. */
-  wasBusy = false;
   readonly #name = randomUUID();
   readonly #connection: Connection;
   readonly #members: readonly Server[];
@@ -76,6 +74,7 @@ class Collector {
       await this.#connection.call(member, OPEN_COMPARISON, this.#name);
       this.#opened.push(member);
     });
+    await this.#untilIdle(waitMs);
     const member = this.#members.find(({ id }) => id === leader.id) ?? leader;
     try {
       return await this.#connection.call(member, MARK_COMPARISON, this.#name, waitMs);
@@ -93,8 +92,7 @@ class Collector {
       await sleep(Math.min(pauseMs, MAX_PAUSE_MS));
       await this.#queryAll(async (member) => {
         const params = { name: this.#name, index };
-        const { digest, failure, isBusy } = await this.#connection.call(member, DIGEST, params);
-        if (isBusy) this.wasBusy = true;
+        const { digest, failure } = await this.#connection.call(member, DIGEST, params);
         if (failure !== null) throw new Error(failure);
         if (digest !== null) this.digests.set(member.id, digest);
         else if (performance.now() > endMs) {
@@ -127,6 +125,19 @@ class Collector {
     );
   }
 
+  /** Waits until no member is writing a snapshot. A second barrier would pause the others again. */
+  async #untilIdle(waitMs: number): Promise<void> {
+    const params = { name: this.#name, index: Number.MAX_SAFE_INTEGER };
+    for (const endMs = performance.now() + waitMs; performance.now() < endMs; ) {
+      let isAnyBusy = false;
+      await this.#queryAll(async (member) => {
+        if ((await this.#connection.call(member, DIGEST, params)).isBusy) isAnyBusy = true;
+      });
+      if (!isAnyBusy) return;
+      await sleep(MAX_PAUSE_MS);
+    }
+  }
+
   async #fetchBucket(
     id: ServerID | undefined,
     machine: string,
@@ -151,13 +162,13 @@ class Collector {
 /**
  * Compares the state of all members at one log index.
  *
- * @param waitMs how long a server may take to apply that entry and hash its state
+ * @param waitMs how long a server may take to finish a snapshot, and then to hash its state
  */
 export async function compareMembers(
   connection: Connection,
   survey: StatusResponses,
   waitMs: number,
-): Promise<Comparison & { readonly wasBusy: boolean }> {
+): Promise<Comparison> {
   const leader = findLeader(survey);
   const { members, isReplica } = leader;
   const collector = new Collector(connection, members);
@@ -171,8 +182,7 @@ export async function compareMembers(
     await collector.awaitDigests(index, waitMs);
     const groups = groupByState(digests);
     const items = await collector.differences(groups);
-    const found = { digests, skipped, groups, wasBusy: collector.wasBusy, ...items };
-    return { index, isReplica, leader: leader.id, members, ...found };
+    return { index, isReplica, leader: leader.id, members, digests, skipped, groups, ...items };
   } finally {
     await collector.close();
   }

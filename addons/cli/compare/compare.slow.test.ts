@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import {
   AdminCluster,
   INITIAL_VOTERS,
@@ -8,6 +8,7 @@ import {
   replicaCluster,
 } from '../../../dev/fixtures/admin/admin-cluster.ts';
 import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
+import { Gate } from '../../../dev/fixtures/runtime.ts';
 import { isLong } from '../../../dev/fixtures/tier.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { Configuration, defaultConfig, newRaft, silentLogger } from '../../../index.ts';
@@ -166,4 +167,30 @@ it('exits with 2 when raw snapshot bytes differ, and with 3 without a leader', a
   expect([code, out]).toEqual([2, expect.stringMatching(`^WARNING .* vs ${other}\\.`)]);
   await cluster.stop(leader, other);
   expect((await compare()).code).toBe(3);
+});
+
+it('pauses each server once, although another one is writing a snapshot', async () => {
+  const cluster = await raftCluster();
+  const [leader, follower] = await cluster.roles();
+  const busy = cluster.server(follower);
+  await cluster.server(leader).raft.apply(utf8('one'));
+  await waitFor('the command', async () => busy.fsm.applied.length === 1);
+  const gate = new Gate();
+  onTestFinished(() => gate.open());
+  busy.fsm.onPersist = gate.pass;
+  const written = busy.raft.snapshot();
+  await waitFor('the snapshot', async () => gate.waiting === 1);
+  const snapshot = vi.spyOn(cluster.server(leader).fsm, 'snapshot');
+
+  const expired = await quorate('compare', cluster.addresses[leader], '--wait', '2');
+  expect(expired.out).toContain(`${follower} not compared: it was writing another snapshot`);
+  expect(snapshot).toHaveBeenCalledOnce();
+
+  const polled = vi.spyOn(busy.raft.access, 'isSnapshotOpen');
+  const compared = quorate('compare', cluster.addresses[leader]);
+  await waitFor('a second poll', async () => polled.mock.calls.length >= 2);
+  gate.open();
+  await written;
+  expect((await compared).out).toMatch(/^SAME/);
+  expect(snapshot).toHaveBeenCalledTimes(2);
 });

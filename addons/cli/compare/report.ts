@@ -133,6 +133,8 @@ export function reportComparison(
   for (const line of details) terminal.print(line);
   if (word === 'DIFFERENT') for (const line of flagsReminder(flags)) terminal.print(line);
   if (word === 'INCOMPLETE')
-    terminal.print('do: compare again when all servers are reachable and up to date');
+    terminal.print(
+      'do: compare again when all servers are reachable, up to date and not writing a snapshot',
+    );
   return exit;
 }

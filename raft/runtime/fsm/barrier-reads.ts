@@ -45,6 +45,11 @@ export class BarrierReads {
     return this.#due !== null;
   }
 
+  /** True while the FSM has a snapshot open, so that a reader would get no state. */
+  get isBusy(): boolean {
+    return this.#isNodeSnapshotOpen || this.#reading !== null;
+  }
+
   /** Replaces the reader. The previous reader's state stream then throws. */
   setReader(reader: BarrierReader | null): void {
     this.#reader = reader;
@@ -70,7 +75,7 @@ export class BarrierReads {
     this.#due = null;
     if (due === null || due.reader !== this.#reader) return;
     const { reader, index } = due;
-    if (this.#isNodeSnapshotOpen || this.#reading !== null) return await reader.read(index, null);
+    if (this.isBusy) return await reader.read(index, null);
     const taken = this.#context.durable?.snapshot() ?? this.#snapshot();
     const read = async (): Promise<void> => {
       await reader.read(index, this.#partsOf(taken, reader));

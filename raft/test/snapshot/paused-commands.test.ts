@@ -11,6 +11,8 @@ import {
 } from '../../../dev/fixtures/runtime.ts';
 import { TestBuilder, UNVERIFIED } from '../../../dev/fixtures/snapshot/test-builder.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { typedFSM } from '../../../typed.ts';
+import { declareCapabilities } from '../../fsm-capabilities.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { MemoryLimitError } from '../../ports/snapshot-builder.ts';
@@ -282,6 +284,27 @@ describe('a barrier read of an FSM with a snapshot builder', () => {
     gate.open();
     await time.result(applied);
     expect(parts).toHaveLength(11);
+  });
+
+  it.each([
+    ['does not pause commands for typed items that are already encoded', false, 2],
+    ['pauses commands for typed items that are encoded later', true, 1],
+  ])('%s', async (_, immutableItems, count) => {
+    const items: number[] = [];
+    const apply = (item: number) => void items.push(item);
+    const fsm = typedFSM({ apply, snapshot: () => items, restore() {}, immutableItems });
+    declareCapabilities(fsm, { builder: new TestBuilder() });
+    const { nodes, time, raft } = await startWithLeader(1, { fsm });
+    await time.result(raft.apply(fsm.encode(1)));
+    const gate = new Gate();
+    raft.access.readAtBarrier({ mark: utf8('mark'), read: async () => gate.pass() });
+    await time.result(raft.access.barrier(utf8('mark')));
+    const applied = raft.apply(fsm.encode(2));
+    await time.pass(100);
+    expect(items).toHaveLength(count);
+    gate.open();
+    await time.result(applied);
+    await nodes.close();
   });
 
   it('resumes commands if it is abandoned', async () => {
