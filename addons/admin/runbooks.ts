@@ -21,6 +21,7 @@ export const RUNBOOKS = Object.freeze({
   resetRefused: 'docs/operations/disaster-recovery.md#if-the-reset-is-refused',
   restoreReplicas: 'docs/operations/backup-and-restore.md#restore-replicas',
   serverMismatch: 'docs/operations/troubleshooting.md#server-id-mismatch',
+  snapshotWorker: 'docs/operations/troubleshooting.md#the-snapshot-worker-has-failed',
   stalledDisk: 'docs/operations/troubleshooting.md#a-disk-is-stalled',
   unrestorableSnapshot: 'docs/operations/troubleshooting.md#a-snapshot-cannot-be-restored',
 });

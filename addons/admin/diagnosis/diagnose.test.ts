@@ -522,6 +522,15 @@ it.each<[string, Partial<NodeStatus>, Partial<HealthCheck>, RegExp]>([
     /^wait/,
   ],
   ['hangs in its replay', { applyMs: 5, applyLagMs: 9000 }, { replayIndex: 9000 }, /fix the code/],
+  [
+    'has paused commands for a fallback snapshot',
+    {
+      applyLagMs: 9000,
+      snapshotWorkerFailure: { code: 'ERR_SNAPSHOT_WORKER', summary: '', detail: '', entry: '' },
+    },
+    {},
+    /^wait, because commands pause(?!.*restart b)/,
+  ],
   ['has a long backlog', { applyMs: 5, applyLagMs: 1000 }, { isApplying: true }, /^wait/],
   ['has paused once under load', { applyMs: 5, applyLagMs: 90 }, { replayIndex: 1 }, /^$/],
   ['has a short replay', { fsmIndex: 8990, commitIndex: 0 }, { replayIndex: 9000 }, /^$/],

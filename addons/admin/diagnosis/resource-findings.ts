@@ -91,9 +91,16 @@ function slowApply({ healthCheck }: CheckedServer, status: NodeStatus): Problem 
   if (healthCheck?.isApplying || !isApplyStalled(status)) {
     return problem(`${waitAdvice(id)}. If its lag keeps growing, ${faster}`);
   }
+  // If the worker failed because `restore` is broken, a restart could lose the state.
+  if (status.snapshotWorkerFailure) {
+    return problem(
+      `wait, because commands pause while ${id} takes a snapshot on the main thread. Do not ` +
+        `restart it before you have read ${RUNBOOKS.snapshotWorker}`,
+    );
+  }
   return problem(
     procedure(
-      `${code} must return, and never wait for a write. A snapshot can also be stuck. To unblock ${id}`,
+      `commands can pause during a snapshot or a comparison, so wait for one that is running. Otherwise, ${code} or a snapshot is stuck; ${code} must never wait for a write. To unblock ${id}`,
       [`read the log of ${id}`, 'fix the code', `restart ${id}`],
       ['inspect'],
       [id],
@@ -115,8 +122,7 @@ export function failedSnapshotWorker({ id, snapshotWorkerFailure }: NodeStatus):
   if (!snapshotWorkerFailure || snapshotWorkerFailure.code === 'ERR_FSM_RESTORE') return null;
   const cause =
     `${id} has fallen back to snapshots on the main thread: ` +
-    `${snapshotWorkerFailure.summary}. ` +
-    'See docs/operations/troubleshooting.md#the-snapshot-worker-has-failed.';
+    `${snapshotWorkerFailure.summary}. See ${RUNBOOKS.snapshotWorker}.`;
   return { code: 'snapshot-worker-failed', cause, advice: [] };
 }
 
