@@ -1,6 +1,6 @@
 /** Validates a value before encoding, rejecting anything that msgpackr would not round-trip. */
 
-import { BytesPlaceholder, DatePlaceholder, NegativeZero } from './placeholders.ts';
+import { Placeholder } from './placeholder.ts';
 import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,
@@ -276,17 +276,17 @@ export class ValueValidator {
       throw new UnsupportedValue(`more than ${MAX_BYTES} bytes in total`);
   }
 
-  #bytes(bytes: Uint8Array): BytesPlaceholder {
+  #bytes(bytes: Uint8Array): Placeholder {
     // A forged length would leak stale bytes from msgpackr's buffer.
     const isChanged = Object.hasOwn(bytes, 'byteLength');
     const plain = !isChanged && bytes instanceof Uint8Array ? bytes : new Uint8Array(bytes);
     this.count(BYTE_ARRAY_COST, plain.byteLength);
-    return new BytesPlaceholder(plain);
+    return new Placeholder(plain);
   }
 }
 
-function checkedNumber(value: number): number | NegativeZero {
-  if (Object.is(value, -0)) return new NegativeZero();
+function checkedNumber(value: number): number | Placeholder {
+  if (Object.is(value, -0)) return new Placeholder(value);
   // Canonicalize NaN, whose bit pattern depends on the CPU that produced it.
   return Number.isNaN(value) ? Number.NaN : value;
 }
@@ -301,10 +301,10 @@ function isTimestamp(date: object): boolean {
   return TIMESTAMP_FIELDS.every((field) => Object.hasOwn(date, field));
 }
 
-function checkedDate(date: object): DatePlaceholder {
+function checkedDate(date: object): Placeholder {
   // A `Timestamp` is encoded as a plain `Date`, without its nanoseconds and zone offset.
   assertNoExtraKeys(date, isTimestamp(date) ? TIMESTAMP_FIELDS.length : 0, 'a Date');
   const timeMs = Date.prototype.getTime.call(date);
   if (Number.isNaN(timeMs)) throw new UnsupportedValue('an invalid Date');
-  return new DatePlaceholder(timeMs);
+  return new Placeholder(new Date(timeMs));
 }

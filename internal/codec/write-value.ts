@@ -1,16 +1,10 @@
 // This sub-path loads no native code, unlike the package's root.
 import { addExtension, Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
 import { Container, ValueValidator } from './check-value.ts';
-import { type Allocate, Placeholder } from './placeholders.ts';
+import { Placeholder, packPlaceholder } from './placeholder.ts';
 import { MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
 
 const INITIAL_BUFFER_BYTES = 8192;
-
-/** Uses the undeclared signature of msgpackr's built-in extensions. */
-function packPlaceholder(value: Placeholder, allocate: Allocate): unknown {
-  value.pack(allocate);
-  return null;
-}
 
 // Extensions are process-wide, but these classes are private, so other users are unaffected.
 addExtension({ Class: Container, write: (container: Container) => container.open() });
