@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { totalmem } from 'node:os';
+import os from 'node:os';
+import { dirname } from 'node:path';
 import process from 'node:process';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { MemoryLimitError } from '../raft/ports/snapshot-builder.ts';
@@ -7,26 +8,45 @@ import { MemoryLimitError } from '../raft/ports/snapshot-builder.ts';
 const POLL_MS = 10;
 /** The rest is for the kernel, and for what the thread allocates until it has stopped. */
 const MAX_SHARE = 0.9;
+/** On cgroup v1, this includes the ancestors that a container cannot see. */
+const V1_LIMIT = /^hierarchical_memory_limit (\d+)/m;
 
-/** A reading of the process's memory. */
-interface MemoryReading {
-  readonly usedBytes: number;
-  readonly limitBytes: number;
+function readText(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+/**
+ * Returns the lowest hard limit of the process's cgroup and its ancestors, or the machine's memory.
+ * `process.constrainedMemory()` ignores the ancestors, and can return a soft limit.
+ */
+export function readLimitBytes(read = readText): number {
+  const groups = read('/proc/self/cgroup');
+  const v1Path = /^\d+:memory:(\/.*)/m.exec(groups)?.[1];
+  const limitAt = (path: string): string =>
+    v1Path === undefined
+      ? read(`/sys/fs/cgroup${path}/memory.max`)
+      : (V1_LIMIT.exec(read(`/sys/fs/cgroup/memory${path}/memory.stat`))?.[1] ?? '');
+  let path = v1Path ?? /^0::(\/.*)/m.exec(groups)?.[1] ?? '/';
+  const limits = [limitAt(path)];
+  while (path !== '/') {
+    path = dirname(path);
+    limits.push(limitAt(path));
+  }
+  if (limits.join('') === '') limits.push(String(process.constrainedMemory()));
+  // Without a limit, the value is `max`, 0, undefined or a huge number.
+  return Math.min(os.totalmem(), ...limits.map((text) => Number(text) || Infinity));
 }
 
 /**
  * Counts only anonymous memory, because the kernel can reclaim mapped files, such as LMDB's. Returns
- * `null` without `/proc`, where Node.js cannot tell the two apart.
+ * 0 without `/proc`, where Node.js cannot tell the two apart.
  */
-export function readMemory(): MemoryReading | null {
-  try {
-    const anonymous = /^RssAnon:\s*(\d+) kB/m.exec(readFileSync('/proc/self/status', 'latin1'));
-    // Without a limit, constrainedMemory() returns 0, undefined or a huge number.
-    const limitBytes = Math.min(process.constrainedMemory() || totalmem(), totalmem());
-    return anonymous && { usedBytes: 1024 * Number(anonymous[1]), limitBytes };
-  } catch {
-    return null;
-  }
+function readUsedBytes(): number {
+  return 1024 * Number(/^RssAnon:\s*(\d+) kB/m.exec(readText('/proc/self/status'))?.[1] ?? 0);
 }
 
 /** Calls `stop` if the process nears its memory limit before `build` settles. */
@@ -34,12 +54,11 @@ export async function watchMemory<T>(
   build: Promise<T>,
   stop: (reason: Error) => unknown,
   clock: Clock = systemClock,
-  read = readMemory,
+  readUsed = readUsedBytes,
+  limitBytes = readLimitBytes(),
 ): Promise<T> {
   const check = (): void => {
-    const memory = read();
-    const isNearLimit = memory !== null && memory.usedBytes >= MAX_SHARE * memory.limitBytes;
-    if (isNearLimit) stop(new MemoryLimitError(memory.limitBytes));
+    if (readUsed() >= MAX_SHARE * limitBytes) stop(new MemoryLimitError(limitBytes));
     else timer = clock.setTimer(POLL_MS, check);
   };
   let timer = clock.setTimer(POLL_MS, check);

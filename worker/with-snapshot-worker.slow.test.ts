@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { Readable } from 'node:stream';
@@ -185,9 +185,10 @@ it.each([
 it('stops the thread near the memory limit, and shuts down before the fallback', async (context) => {
   needs(context, '/proc');
   const { raft, fallbacks } = await start(await fileStore());
-  const { error } = await stuckSnapshot(raft, 'spins');
-  const limit = vi.spyOn(process, 'constrainedMemory').mockReturnValue(2 ** 20);
+  const limit = vi.spyOn(os, 'totalmem').mockReturnValue(2 ** 20);
   onTestFinished(() => limit.mockRestore());
+  await raft.apply(Buffer.from('spins'));
+  const error = raft.snapshot().error();
   const cause = expect.stringContaining('memory limit of 1 MiB');
   await expect.poll(fallbacks).toEqual([cause]);
   expect(raft.status().snapshotWorkerFailure).toMatchObject({ summary: cause, detail: cause });
