@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { text } from 'node:stream/consumers';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, type TestContext } from 'vitest';
 import { newMemoryCgroup } from '../dev/fixtures/memory-cgroup.ts';
 import { needs } from '../dev/fixtures/needs.ts';
 import { userDirectory } from '../dev/processes/cluster/user-directory.ts';
@@ -45,7 +45,7 @@ const FSM = `
   });
 `;
 
-const SERVER = `
+const START = `
   import { execFile } from 'node:child_process';
   import { readFileSync } from 'node:fs';
   import { promisify } from 'node:util';
@@ -67,7 +67,10 @@ const SERVER = `
   serveAdmin(raft);
   await raft.bootstrapCluster({ servers: [{ id: 'a', address: transport.localAddr() }] });
   await raft.leaderCh().receive();
+`;
 
+const SERVER = `
+  ${START}
   for (let count = 0; count < logMiB; count += 1) {
     await Promise.all(Array.from({ length: 16 }, () => raft.apply(new Uint8Array(65_536))));
   }
@@ -90,10 +93,100 @@ const SERVER = `
   await store.close();
 `;
 
+/** Keeps buffers. A command overwrites 500 of them, starting at the position in its text. */
+const BUFFERS_FSM = `
+  import { createInterface } from 'node:readline';
+  import { Readable } from 'node:stream';
+
+  export default (format) => ({
+    items: [],
+    apply({ data }) {
+      const first = Number(Buffer.from(data).toString());
+      for (let id = first; id < first + 500; id += 1) this.items[id] = Buffer.from(new Uint8Array(2048));
+    },
+    snapshot() {
+      const step = format === 'lines' ? 50 : Infinity;
+      const persist = async (sink) => {
+        for (let at = 0; at < this.items.length; at += step) {
+          const texts = this.items.slice(at, at + step).map((item) => item.toString('base64'));
+          await sink.write(Buffer.from(JSON.stringify(texts) + '\\n'));
+        }
+      };
+      return { persist, release() {} };
+    },
+    async restore(reader) {
+      const items = [];
+      for await (const line of createInterface({ input: Readable.from(reader) })) {
+        for (const text of JSON.parse(line)) items.push(Buffer.from(text, 'base64'));
+      }
+      this.items = items;
+    },
+  });
+`;
+
+/** Overwrites every value twice between snapshots. A restore takes the place of an install. */
+const OVERWRITING_SERVER = `
+  ${START}
+  await raft.apply(Buffer.from('0'.padEnd(2 ** 20 + 1))); // too large to verify
+  while (usedBytes() < stateBytes) await raft.apply(Buffer.from(String(fsm.items.length)));
+  const { length } = fsm.items;
+  for (let round = 0; round < 4; round += 1) {
+    for (let id = 0; id < 2 * length; id += 500) await raft.apply(Buffer.from(String(id % length)));
+    const snapshot = raft.snapshot();
+    await snapshot;
+    if (round !== 1) continue;
+    const { meta, reader } = await snapshot.open();
+    await raft.restore(meta, reader, 0);
+  }
+  console.log(JSON.stringify({ failure: raft.status().snapshotWorkerFailure?.summary }));
+  await raft.shutdown();
+  await store.close();
+`;
+
+/** Runs a server in a new cgroup, and returns what it prints. */
+async function runLimited(
+  context: TestContext,
+  sources: { readonly fsm: string; readonly server: string },
+  limitBytes: number,
+  settings: object,
+): Promise<unknown> {
+  needs(context, 'memory cgroups');
+  const cwd = userDirectory();
+  onTestFinished(() => rm(cwd, { recursive: true }));
+  await writeFile(join(cwd, 'fsm.mjs'), sources.fsm);
+  await writeFile(join(cwd, 'server.mjs'), sources.server);
+  const cgroup = newMemoryCgroup(limitBytes);
+  onTestFinished(cgroup.remove);
+
+  const heapFlag = `--max-old-space-size=${(0.75 * limitBytes) / 2 ** 20}`;
+  const command = [process.execPath, heapFlag, 'server.mjs', JSON.stringify(settings)];
+  const script = 'echo $$ > "$0" && exec "$@"';
+  const server = spawn('sh', ['-c', script, cgroup.processesFile, ...command], {
+    cwd,
+    stdio: ['ignore', 'pipe', 'inherit'],
+    signal: context.signal,
+  });
+  const [output, exit] = await Promise.all([text(server.stdout), once(server, 'exit')]);
+  expect(exit).toEqual([0, null]);
+  return JSON.parse(output);
+}
+
+it.for(['lines', 'document'])(
+  "keeps its worker at the guide's budget, with buffers, overwrites and a restore: %s",
+  async (format, context) => {
+    const guide = await readFile('docs/guides/worker-snapshots.md', 'utf8');
+    const budgets = Array.from(guide.matchAll(/budget\s+(\d+)\s+times/g), ([, n]) => Number(n));
+    const budget = budgets[format === 'lines' ? 0 : 1] ?? expect.unreachable();
+    const stateBytes = 200 * 2 ** 20;
+    const sources = { fsm: BUFFERS_FSM, server: OVERWRITING_SERVER };
+    const result = await runLimited(context, sources, budget * stateBytes, { format, stateBytes });
+    expect(result).toEqual({});
+  },
+);
+
 const STOPPED = expect.stringContaining('memory limit of 600 MiB');
 
-// The guide's budgets are 2.5 times the memory at rest for lines, and 4 times for a document.
-// A long log adds 100 MiB.
+// A state of objects that only grows needs less than the guide's budgets.
 it.for([
   { format: 'lines', share: 0.4, logMiB: 0, failure: undefined },
   { format: 'document', share: 0.25, logMiB: 0, failure: undefined },
@@ -104,24 +197,8 @@ it.for([
 ])(
   'survives snapshots and a comparison at $share of a cgroup limit: $format, $logMiB MiB of log',
   async ({ format, share, logMiB, failure }, context) => {
-    needs(context, 'memory cgroups');
-    const cwd = userDirectory();
-    onTestFinished(() => rm(cwd, { recursive: true }));
-    await writeFile(join(cwd, 'fsm.mjs'), FSM);
-    await writeFile(join(cwd, 'server.mjs'), SERVER);
-    const cgroup = newMemoryCgroup(LIMIT_BYTES);
-    onTestFinished(cgroup.remove);
-
-    const settings = JSON.stringify({ format, stateBytes: share * LIMIT_BYTES, logMiB });
-    const command = [process.execPath, '--max-old-space-size=450', 'server.mjs', settings];
-    const script = 'echo $$ > "$0" && exec "$@"';
-    const server = spawn('sh', ['-c', script, cgroup.processesFile, ...command], {
-      cwd,
-      stdio: ['ignore', 'pipe', 'inherit'],
-      signal: context.signal,
-    });
-    const [output, exit] = await Promise.all([text(server.stdout), once(server, 'exit')]);
-    expect(exit).toEqual([0, null]);
-    expect(JSON.parse(output)).toEqual({ missing: [0, 0, 0], failure });
+    const settings = { format, stateBytes: share * LIMIT_BYTES, logMiB };
+    const result = await runLimited(context, { fsm: FSM, server: SERVER }, LIMIT_BYTES, settings);
+    expect(result).toEqual({ missing: [0, 0, 0], failure });
   },
 );

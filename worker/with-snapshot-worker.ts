@@ -26,7 +26,8 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
  * FSM on the main thread instead. It does the same if you wrap the result or replace its methods, so
  * add wrappers inside the module's factory.
  *
- * **A build needs memory for a second copy of the state, and applies every command a second time.**
+ * **A build makes a second copy of the state, and applies every command a second time.** The guide
+ * to worker snapshots gives the memory budget, which is several times the process's use at rest.
  * The FSM must keep all its state in memory, change that state only through the log and `restore`,
  * and have no side effects. On Linux, the node stops the thread if the process reaches 90% of its
  * memory limit during a build. Commands pause during each snapshot on the main thread.
