@@ -214,6 +214,8 @@ export class Container {
  */
 export class ValueValidator {
   readonly limits: ValueLimits;
+  hasDate = false;
+  hasUndefined = false;
   #elementCount = 0;
   #minBytes = 0;
   #batchEnd = BATCH_ELEMENTS;
@@ -245,10 +247,12 @@ export class ValueValidator {
     if (typeof value === 'string') return this.text(value);
     if (typeof value === 'number') return checkedNumber(value);
     if (typeof value === 'bigint') return checkedBigint(value);
+    this.hasUndefined ||= value === undefined;
     if (typeof value === 'boolean' || value === null || value === undefined) return value;
     if (typeof value !== 'object') throw new UnsupportedValue(`a ${typeof value}`);
     // Use `classOf`, because `instanceof` fails for objects from another realm.
     const name = classOf(value);
+    this.hasDate ||= name === 'Date';
     if (name === 'Date') return checkedDate(value);
     if (name === 'Uint8Array') return this.#bytes(value as Uint8Array);
     const container = new Container(this, value, parent, key);

@@ -25,7 +25,7 @@ const VALUES = [
 const EXPECTED = VALUES.map((value) => pack(value).toString('hex'));
 const hexOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
 
-it.each([Date, Uint8Array, Buffer, Array, Map, Object])(
+it.each([Date, Uint8Array, Buffer, Object])(
   "writes msgpackr's own bytes although the application has an extension for %o",
   (Class) => {
     addExtension({ Class, write: () => 'replaced' });
@@ -34,11 +34,13 @@ it.each([Date, Uint8Array, Buffer, Array, Map, Object])(
   },
 );
 
-it('refuses to decode only the values whose decoder the application has replaced', () => {
+it('refuses to decode or snapshot only the values whose decoder the application has replaced', () => {
   addExtension({ type: 0, read: (value) => value });
   expect(() => decode(encode([undefined, 1]))).toThrow("replaced msgpackr's extension type 0");
-  expect(decode(encode(new Date(5)))).toEqual(new Date(5));
+  expect(() => encodeItem([undefined])).toThrow('extension type 0');
+  expect(decode(encodeItem(new Date(5)))).toEqual(new Date(5));
   addExtension({ type: 255, unpack: () => 'a time' });
   expect(() => decode(encode(new Date(5)))).toThrow("replaced msgpackr's extension type 255");
-  expect(decode(encode({ a: [1] }))).toEqual({ a: [1] });
+  expect(() => encodeItem([new Date(5)])).toThrow('extension type 255');
+  expect(decode(encodeItem({ a: [1] }))).toEqual({ a: [1] });
 });

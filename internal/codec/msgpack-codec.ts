@@ -5,9 +5,14 @@ import { writeValue } from './write-value.ts';
 export const COMMAND_LIMITS: ValueLimits = { maxDepth: 1000, maxElements: 1_000_000 };
 /**
  * Snapshot items have higher limits than commands. One item may hold the entire state, and may
- * contain a command that is already at the nesting limit.
+ * contain a command that is already at the nesting limit. Nothing decodes an item before the log is
+ * compacted, so the encoder must check that it could.
  */
-const ITEM_LIMITS: ValueLimits = { maxDepth: 1200, maxElements: Number.POSITIVE_INFINITY };
+const ITEM_LIMITS: ValueLimits = {
+  maxDepth: 1200,
+  maxElements: Number.POSITIVE_INFINITY,
+  isReadBack: true,
+};
 
 /**
  * Encodes values as plain MessagePack, using msgpackr. Supports null, booleans, numbers, strings,

@@ -3,7 +3,7 @@ import { Unpackr } from 'msgpackr/unpack';
 import { MsgpackError } from '../msgpack/error.ts';
 import { isDate } from '../type-guards.ts';
 import { scanValue } from './scan-value.ts';
-import { MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
+import { type ExtensionUse, MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
 
 /** Setting this index switches an object's elements to V8's sparse dictionary mode. */
 const SPARSE_INDEX = 2 ** 30;
@@ -70,13 +70,18 @@ function assertBuiltIn(name: string, sample: Uint8Array, isExpected: (value: unk
   );
 }
 
-function read(unpackr: Unpackr, bytes: Uint8Array, limits: ValueLimits): unknown {
-  const { hasSpecialKey, hasDate, hasUndefined } = scanValue(bytes, limits);
+/** Throws if a value needs an extension type that the application has replaced. */
+export function assertDecodable({ hasDate, hasUndefined }: ExtensionUse): void {
   if (hasDate) assertBuiltIn('a Date', DATE, (date) => isDate(date) && date.getTime() === 1000);
   if (hasUndefined) assertBuiltIn('undefined', UNDEFINED, (value) => value === undefined);
+}
+
+function read(unpackr: Unpackr, bytes: Uint8Array, limits: ValueLimits): unknown {
+  const found = scanValue(bytes, limits);
+  assertDecodable(found);
   // Pass a fresh view: msgpackr adds a property to its input, and returns `Buffer`s for a `Buffer`.
   const input = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
-  const value: unknown = hasSpecialKey
+  const value: unknown = found.hasSpecialKey
     ? mapsToObjects(asMaps.unpack(input))
     : unpackr.unpack(input);
   if (input.buffer.byteLength > MAX_RETAINED_BYTES) asObjects.unpack(NIL);

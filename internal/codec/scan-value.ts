@@ -7,6 +7,7 @@ import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,
   EMPTY_OBJECT_COST,
+  type ExtensionUse,
   MAX_KEY_LENGTH,
   TIMESTAMP_EXTENSION,
   type ValueLimits,
@@ -22,11 +23,9 @@ const PROTO_KEY = new TextEncoder().encode('__proto__');
 const textDecoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
 
 /** What a value contains that needs care when it is decoded. */
-interface ScanResult {
+interface ScanResult extends ExtensionUse {
   /** True for the key `__proto__` or an all-digit key. */
   hasSpecialKey: boolean;
-  hasDate: boolean;
-  hasUndefined: boolean;
 }
 
 class ValueScanner {

@@ -9,6 +9,14 @@ export interface ValueLimits {
    * byte in msgpack can take up to 100 in memory.
    */
   readonly maxElements: number;
+  /** Makes the encoder reject a value that this process could not decode. */
+  readonly isReadBack?: boolean;
+}
+
+/** The msgpack extension types that a value needs. */
+export interface ExtensionUse {
+  hasDate: boolean;
+  hasUndefined: boolean;
 }
 
 /** Extra elements charged per `Uint8Array`, since even an empty one takes 200 bytes of memory. */

@@ -2,6 +2,7 @@
 import { addExtension, Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
 import { Container, ValueValidator } from './check-value.ts';
 import { Placeholder, packPlaceholder } from './placeholder.ts';
+import { assertDecodable } from './read-value.ts';
 import { MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
 
 const INITIAL_BUFFER_BYTES = 8192;
@@ -37,7 +38,9 @@ function replaceBuffer(): void {
 export function writeValue(value: unknown, limits: ValueLimits): Uint8Array {
   const check = new ValueValidator(limits);
   try {
-    return check.run(value, pack);
+    const bytes = check.run(value, pack);
+    if (limits.isReadBack) assertDecodable(check);
+    return bytes;
   } finally {
     // Deferred, because this may be a reentrant call from a getter while msgpackr is encoding.
     if (check.minBytes > MAX_RETAINED_BYTES) queueMicrotask(replaceBuffer);
