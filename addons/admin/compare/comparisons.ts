@@ -40,7 +40,10 @@ function failed(failure: string): ComparisonProgress {
 
 async function hash(comparison: Comparison, index: number, parts: StateParts | null) {
   comparison.index = index;
-  if (parts === null) return void Object.assign(comparison, { failure: BUSY });
+  if (parts === null) {
+    comparison.failure = BUSY;
+    return;
+  }
   try {
     const state = new HashedState();
     for await (const part of parts) state.add(part);

@@ -12,8 +12,8 @@ export function addCompare({ command, terminal, exit }: Program): void {
   )
     .option('--wait <seconds>', 'how long to wait for a slow server', integerFlag(1, 3600), 60)
     .action(async (address, flags) => {
-      const comparison = await Connection.use(flags, async (connection) =>
-        compareMembers(connection, await survey(connection, address), flags.wait * 1000),
+      const comparison = await Connection.use(flags, (connection) =>
+        compareMembers(connection, () => survey(connection, address), flags.wait * 1000),
       );
       exit(reportComparison(comparison, terminal, flags));
     });

@@ -68,13 +68,30 @@ class Collector {
     this.#members = members;
   }
 
-  /** Opens the comparison on all members, then appends a barrier and returns its index. */
-  async begin(leader: NodeStatus, waitMs: number): Promise<number> {
+  /**
+   * Opens the comparison on all members, and waits until none is writing a snapshot, because a
+   * second barrier would pause the others again. Returns true if it had to wait.
+   */
+  async open(waitMs: number): Promise<boolean> {
     await this.#queryAll(async (member) => {
       await this.#connection.call(member, OPEN_COMPARISON, this.#name);
       this.#opened.push(member);
     });
-    await this.#untilIdle(waitMs);
+    // The barrier does not exist yet, so ask about an index that no server has passed.
+    const params = { name: this.#name, index: Number.MAX_SAFE_INTEGER };
+    const endMs = performance.now() + waitMs;
+    for (let hasWaited = false; ; hasWaited = true) {
+      let isAnyBusy = false;
+      await this.#queryAll(async (member) => {
+        if ((await this.#connection.call(member, DIGEST, params)).isBusy) isAnyBusy = true;
+      });
+      if (!isAnyBusy || performance.now() > endMs) return hasWaited;
+      await sleep(MAX_PAUSE_MS);
+    }
+  }
+
+  /** Appends the barrier, and returns its index. */
+  async mark(leader: NodeStatus, waitMs: number): Promise<number> {
     const member = this.#members.find(({ id }) => id === leader.id) ?? leader;
     try {
       return await this.#connection.call(member, MARK_COMPARISON, this.#name, waitMs);
@@ -125,19 +142,6 @@ class Collector {
     );
   }
 
-  /** Waits until no member is writing a snapshot. A second barrier would pause the others again. */
-  async #untilIdle(waitMs: number): Promise<void> {
-    const params = { name: this.#name, index: Number.MAX_SAFE_INTEGER };
-    for (const endMs = performance.now() + waitMs; performance.now() < endMs; ) {
-      let isAnyBusy = false;
-      await this.#queryAll(async (member) => {
-        if ((await this.#connection.call(member, DIGEST, params)).isBusy) isAnyBusy = true;
-      });
-      if (!isAnyBusy) return;
-      await sleep(MAX_PAUSE_MS);
-    }
-  }
-
   async #fetchBucket(
     id: ServerID | undefined,
     machine: string,
@@ -166,10 +170,11 @@ class Collector {
  */
 export async function compareMembers(
   connection: Connection,
-  survey: StatusResponses,
+  takeSurvey: () => Promise<StatusResponses>,
   waitMs: number,
 ): Promise<Comparison> {
-  const leader = findLeader(survey);
+  const survey = await takeSurvey();
+  let leader = findLeader(survey);
   const { members, isReplica } = leader;
   const collector = new Collector(connection, members);
   const { digests, skipped } = collector;
@@ -178,7 +183,8 @@ export async function compareMembers(
     if (reason !== null) skipped.set(member.id, reason);
   }
   try {
-    const index = await collector.begin(leader, waitMs);
+    if (await collector.open(waitMs)) leader = findLeader(await takeSurvey());
+    const index = await collector.mark(leader, waitMs);
     await collector.awaitDigests(index, waitMs);
     const groups = groupByState(digests);
     const items = await collector.differences(groups);

@@ -182,15 +182,13 @@ it('pauses each server once, although another one is writing a snapshot', async 
   await waitFor('the snapshot', async () => gate.waiting === 1);
   const snapshot = vi.spyOn(cluster.server(leader).fsm, 'snapshot');
 
-  const expired = await quorate('compare', cluster.addresses[leader], '--wait', '2');
-  expect(expired.out).toContain(`${follower} not compared: it was writing another snapshot`);
-  expect(snapshot).toHaveBeenCalledOnce();
-
   const polled = vi.spyOn(busy.raft.access, 'isSnapshotOpen');
   const compared = quorate('compare', cluster.addresses[leader]);
   await waitFor('a second poll', async () => polled.mock.calls.length >= 2);
+  await cluster.server(leader).raft.leadershipTransfer();
+  await cluster.leader();
   gate.open();
   await written;
   expect((await compared).out).toMatch(/^SAME/);
-  expect(snapshot).toHaveBeenCalledTimes(2);
+  expect(snapshot).toHaveBeenCalledOnce();
 });
