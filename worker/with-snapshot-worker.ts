@@ -30,7 +30,7 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
  * to worker snapshots gives the memory budget, which is several times the process's use at rest.
  * The FSM must keep all its state in memory, change that state only through the log and `restore`,
  * and have no side effects. On Linux, the node stops the thread if the process reaches 90% of its
- * memory limit during a build. Commands pause during each snapshot on the main thread.
+ * memory limit during a build. Commands pause for each snapshot on the main thread.
  *
  * @typeParam T the type of FSM that the module creates
  * @param module the URL or absolute path of a module whose default export is a function that returns

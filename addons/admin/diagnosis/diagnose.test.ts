@@ -529,7 +529,7 @@ it.each<[string, Partial<NodeStatus>, Partial<HealthCheck>, RegExp]>([
       snapshotWorkerFailure: { code: 'ERR_SNAPSHOT_WORKER', summary: '', detail: '', entry: '' },
     },
     {},
-    /^wait, because commands pause(?!.*restart b)/,
+    /^if b is taking a snapshot on the main thread, wait(?!.*restart b)/,
   ],
   ['has a long backlog', { applyMs: 5, applyLagMs: 1000 }, { isApplying: true }, /^wait/],
   ['has paused once under load', { applyMs: 5, applyLagMs: 90 }, { replayIndex: 1 }, /^$/],

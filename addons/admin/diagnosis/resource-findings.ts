@@ -94,13 +94,14 @@ function slowApply({ healthCheck }: CheckedServer, status: NodeStatus): Problem 
   // If the worker failed because `restore` is broken, a restart could lose the state.
   if (status.snapshotWorkerFailure) {
     return problem(
-      `wait, because commands pause while ${id} takes a snapshot on the main thread. Do not ` +
-        `restart it before you have read ${RUNBOOKS.snapshotWorker}`,
+      `if ${id} is taking a snapshot on the main thread, wait for it to finish. Otherwise, read its ` +
+        `log, because ${code} may be stuck. Before any restart, read ${RUNBOOKS.snapshotWorker}`,
     );
   }
   return problem(
     procedure(
-      `commands can pause during a snapshot or a comparison, so wait for one that is running. Otherwise, ${code} or a snapshot is stuck; ${code} must never wait for a write. To unblock ${id}`,
+      `if a snapshot or a comparison is running, wait for it to finish, unless it is stuck too. ` +
+        `${code} must return, and never wait for a write. To unblock ${id}`,
       [`read the log of ${id}`, 'fix the code', `restart ${id}`],
       ['inspect'],
       [id],

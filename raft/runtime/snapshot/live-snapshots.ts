@@ -44,7 +44,7 @@ export class PausingSnapshot implements FSMSnapshot {
  * An FSM with a snapshot builder need not isolate its snapshots from later commands, because the
  * builder applies none during `persist`. Commands therefore pause until the snapshot of such an FSM,
  * or of a wrapper around it, is released. Encoding it into memory first would shorten the pause, but
- * could exceed the process's memory limit.
+ * could exceed the process's memory limit. A typed snapshot that is already encoded needs no pause.
  */
 export class LiveSnapshots {
   readonly #fsm: FSM;
