@@ -23,7 +23,7 @@ export const DEFAULT_RPCS_IN_FLIGHT = 32;
 
 /** Options for a {@link NetworkTransport}. Go: `NetworkTransportConfig`. */
 export interface NetworkTransportConfig {
-  /** Looks up the address of a server for each new connection. */
+  /** Looks up the address of a server for each new connection, and periodically for each voter. */
   serverAddressProvider?: ServerAddressProvider;
   /** Receives the transport's log messages. Default: the node's logger. */
   logger?: Logger;

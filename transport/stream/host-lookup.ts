@@ -30,7 +30,7 @@ interface SharedLookup {
  * Resolves hostnames one at a time. Each lookup blocks a libuv pool thread, for ten seconds or more
  * if DNS is unresponsive. Log writes use the same pool, so concurrent lookups for a few dead
  * members would stall all writes. Falls back to cached addresses if a lookup is slow or fails.
- * Prefetches have a second queue, so that a dial never waits for the prefetch of another name.
+ * Prefetches have a second queue, so that a dial does not queue behind a dead member's name.
  */
 export class HostLookup {
   readonly #system: SystemLookup;

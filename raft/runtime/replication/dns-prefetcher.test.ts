@@ -3,12 +3,12 @@ import { startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import type { PeerName } from '../../ports/transport.ts';
 
 /** Adds a non-voter to a cluster of two voters, and records its prefetches. */
-async function joinCluster(outcome: () => Promise<void> = async () => {}) {
+async function joinCluster(outcome: (peer: PeerName) => Promise<void> = async () => {}) {
   const cluster = await startWithLeader(2);
   const { nodes, time, raft } = cluster;
   const voters = nodes.nodes.map(({ id }) => id);
   const node = nodes.add();
-  const prefetchDNS = vi.fn((_peer: PeerName, _signal: AbortSignal) => outcome());
+  const prefetchDNS = vi.fn((peer: PeerName, _signal: AbortSignal) => outcome(peer));
   Object.assign(node.transport, { prefetchDNS });
   nodes.connect();
   await node.start();
@@ -46,10 +46,14 @@ it('repeats every 30 seconds, even after a failure, until the node stops', async
   expect(node.lines.join()).not.toContain('invalid address');
 });
 
-it('does not repeat a prefetch that is still waiting for DNS', async () => {
-  const { nodes, time, takeIDs } = await joinCluster(() => new Promise(() => {}));
+it('does not repeat a prefetch that hangs, but repeats the others', async () => {
+  let hanging: string | undefined;
+  const { nodes, time, voters, takeIDs } = await joinCluster(async ({ id }) => {
+    hanging ??= id;
+    if (id === hanging) await new Promise(() => {});
+  });
   takeIDs();
   await time.pass(31_000);
-  expect(takeIDs()).toEqual([]);
+  expect(takeIDs()).toEqual(voters.slice(1));
   await nodes.close();
 });
