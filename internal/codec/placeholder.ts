@@ -29,8 +29,9 @@ function packDouble(value: number, allocate: Allocate): void {
 
 /** Writes the shortest of msgpack's three timestamp formats. */
 function packDate(date: Date, allocate: Allocate): void {
-  const seconds = Math.floor(date.getTime() / 1000);
-  const nanoseconds = date.getUTCMilliseconds() * 1e6;
+  const timeMs = date.getTime();
+  const seconds = Math.floor(timeMs / 1000);
+  const nanoseconds = (timeMs - seconds * 1000) * 1e6;
   if (seconds < 0 || seconds >= 2 ** 32) {
     const { target, targetView, position } = allocate(15);
     target.set([0xc7, 12, TIMESTAMP_EXTENSION], position);
