@@ -34,30 +34,16 @@ export interface SnapshotFailure extends Omit<NodeFailure, 'timeMs'> {
   readonly count: number;
 }
 
-/**
- * A server's view of its own state, as reported by `raft.status()` and `quorate status`. No Go
- * equivalent.
- *
- * The fields marked "Replica only" describe a server that was started by `startReplica`. In the
- * result of `raft.status()`, they are always false, empty or `null`.
- */
+/** A server's view of its own state, as reported by `raft.status()`. No Go equivalent. */
 export interface NodeStatus {
   /** The server's ID. */
   readonly id: ServerID;
   /** The address at which peers reach the server. */
   readonly address: ServerAddress;
-  /** Replica only: true if the server was started by `startReplica`. */
-  readonly isReplica: boolean;
   /** The cluster ID; empty until it is known. */
   readonly clusterID: string;
-  /** Replica only: the `cluster` option. */
-  readonly clusterName: string;
-  /** Replica only: true while the cluster is bootstrapping and accepts no writes. */
-  readonly isBootstrapping: boolean;
-  /** The Raft state, as in `stats()`; "Waiting" for a replica whose node has not started. */
+  /** The Raft state, as in `stats()`. */
   readonly role: string;
-  /** Replica only: what it is waiting for to become ready; `null` if it is not waiting. */
-  readonly waitingFor: string | null;
   /** The leader's server ID; empty if no leader is known. */
   readonly leader: ServerID;
   /** Milliseconds since a leader was last known, or since startup; `null` while there is one. */
@@ -78,7 +64,7 @@ export interface NodeStatus {
    * time.
    */
   readonly hasData: boolean;
-  /** The servers in the latest configuration. A replica without one lists its expected members. */
+  /** The servers in the latest configuration. */
   readonly members: readonly Server[];
   /** The log index of the latest configuration. */
   readonly configurationIndex: number;

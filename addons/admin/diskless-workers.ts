@@ -9,7 +9,7 @@ export function isDisklessWorker({ id }: { readonly id: ServerID }): boolean {
 }
 
 /** Removes diskless workers from a status: they are ephemeral, and no data depends on them. */
-export function withoutDisklessWorkers(status: NodeStatus): NodeStatus {
+export function withoutDisklessWorkers<Status extends NodeStatus>(status: Status): Status {
   return {
     ...status,
     members: status.members.filter((one) => !isDisklessWorker(one)),

@@ -1,18 +1,15 @@
 import type { NodeStatus } from '../../index.ts';
+import type { AdminStatus } from './admin-status.ts';
 
 /** The role of a replica whose node has not started. */
 export const WAITING = 'Waiting';
 
 /** The status of a server with no running node and no data. */
-export const EMPTY_STATUS: NodeStatus = {
+export const EMPTY_NODE_STATUS: NodeStatus = {
   id: '',
   address: '',
-  isReplica: false,
   clusterID: '',
-  clusterName: '',
-  isBootstrapping: false,
   role: WAITING,
-  waitingFor: null,
   leader: '',
   leaderlessMs: null,
   term: 0,
@@ -37,4 +34,13 @@ export const EMPTY_STATUS: NodeStatus = {
   failure: null,
   restarts: 0,
   rejectedPeers: [],
+};
+
+/** {@link EMPTY_NODE_STATUS} in the admin API, for a server that is not a replica. */
+export const EMPTY_STATUS: AdminStatus = {
+  ...EMPTY_NODE_STATUS,
+  isReplica: false,
+  clusterName: '',
+  isBootstrapping: false,
+  waitingFor: null,
 };

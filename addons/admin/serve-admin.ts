@@ -2,6 +2,7 @@ import { Raft } from '../../index.ts';
 import { throwInvalid } from '../../internal/checks.ts';
 import { clockOf, loggerOf } from '../../raft/internal.ts';
 import { canShare, type Protocol } from '../../transport/portable.ts';
+import { EMPTY_STATUS } from './empty-status.ts';
 import { warnIfExposed } from './exposed-port.ts';
 import { PROTOCOL_HEADER } from './protocol/frames.ts';
 import { type RequestLimits, RequestServer } from './protocol/request-server.ts';
@@ -91,7 +92,7 @@ export function serveAdmin(raft: Raft): void {
     return logger.warn({}, 'the quorate CLI cannot reach this node: it has no NetworkTransport');
   }
   const node = {
-    status: () => raft.status(),
+    status: () => ({ ...EMPTY_STATUS, ...raft.status() }),
     progress: () => monitor.progress(),
     raft: () => raft,
   };

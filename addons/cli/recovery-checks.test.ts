@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
 import { printable } from '../../internal/text.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
-import type { NodeStatus } from '../../raft/node-status.ts';
+import type { AdminStatus } from '../admin/admin-status.ts';
 import { EMPTY_STATUS } from '../admin/empty-status.ts';
 import { findRecoveryBlocker, NoStatusError } from './recovery-checks.ts';
 
@@ -10,7 +10,7 @@ const { servers: members } = voters('a', 'b', 'c', 'd', 'e');
 const LOG = { clusterID: 'old', lastIndex: 10, lastTerm: 3 };
 const WITH_DATA = { ...LOG, role: 'Follower', hasData: true, members };
 
-it.each<[string, Record<string, Partial<NodeStatus>>, string | null]>([
+it.each<[string, Record<string, Partial<AdminStatus>>, string | null]>([
   ['all members are unreachable', {}, null],
   ['the others are empty', { b: {}, c: {}, d: {}, e: {} }, null],
   ['one has the same log', { b: WITH_DATA }, null],

@@ -1,13 +1,14 @@
-import { type NodeStatus, type Server, ServerSuffrage } from '../../index.ts';
+import { type Server, ServerSuffrage } from '../../index.ts';
 import { QUORATE } from '../../internal/text.ts';
 import { isError } from '../../internal/type-guards.ts';
 import type { DataLoss } from '../../raft/internal.ts';
+import type { AdminStatus } from '../admin/admin-status.ts';
 import { WAITING } from '../admin/empty-status.ts';
 import { RUNBOOKS } from '../admin/runbooks.ts';
 
 /** The state in a stopped server's directory. `id` is empty if it is not recorded. */
 export type Survivor = Pick<
-  NodeStatus,
+  AdminStatus,
   'id' | 'clusterID' | 'lastIndex' | 'lastTerm' | 'members'
 > & {
   /** The entries that it lacks because a snapshot is corrupt or missing. */
@@ -21,11 +22,11 @@ export class NoStatusError extends Error {}
 export interface MemberResponse {
   readonly member: Server;
   /** An error if the member returned no status. */
-  readonly status: NodeStatus | Error;
+  readonly status: AdminStatus | Error;
 }
 
 /** True unless the cluster IDs prove that the server belongs to another cluster. */
-export function isSameCluster({ clusterID: own }: Survivor, { clusterID }: NodeStatus): boolean {
+export function isSameCluster({ clusterID: own }: Survivor, { clusterID }: AdminStatus): boolean {
   return own === '' || clusterID === '' || own === clusterID;
 }
 
@@ -46,7 +47,7 @@ function rejoinAdvice({ id, loss }: Survivor, newest: Survivor): string {
 }
 
 /** Returns the reason this member's status rules out recovery, or `null`. */
-function objectionOf(survivor: Survivor, status: NodeStatus, newest: Survivor): string | null {
+function objectionOf(survivor: Survivor, status: AdminStatus, newest: Survivor): string | null {
   const { id, clusterID, leader, lastIndex, lastTerm } = status;
   if (!isSameCluster(survivor, status)) {
     return (

@@ -1,5 +1,6 @@
 /** Status fixtures for a cluster of a, b and c, used by the diagnosis tests and the docs image. */
 
+import type { AdminStatus } from '../../addons/admin/admin-status.ts';
 import type { HealthCheck } from '../../addons/admin/diagnosis/health-check.ts';
 import type {
   DiagnosisInput,
@@ -7,7 +8,7 @@ import type {
 } from '../../addons/admin/diagnosis/status-responses.ts';
 import { EMPTY_STATUS } from '../../addons/admin/empty-status.ts';
 import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
-import type { FollowerStatus, NodeStatus } from '../../raft/node-status.ts';
+import type { FollowerStatus } from '../../raft/node-status.ts';
 
 export const NOW_MS = Date.UTC(2026, 11, 26, 3, 26);
 export const DAY_MS = 86_400_000;
@@ -31,7 +32,7 @@ export const LEADERLESS = { role: 'Follower', leader: '', leaderlessMs: 840_000,
 export const NO_DATA = { ...EMPTY_STATUS, isReplica: true };
 
 /** Returns leader a's view of its followers, with overrides for c. */
-export function withFollowers(c: Partial<FollowerStatus> = {}): Pick<NodeStatus, 'followers'> {
+export function withFollowers(c: Partial<FollowerStatus> = {}): Pick<AdminStatus, 'followers'> {
   const good = {
     matchIndex: LAST,
     sinceLastContactMs: 100,
@@ -47,8 +48,8 @@ export function withFollowers(c: Partial<FollowerStatus> = {}): Pick<NodeStatus,
 }
 
 /** Per-server overrides of a healthy status. `all` applies to every server that responds. */
-export type StatusOverrides = Partial<Record<string, Partial<NodeStatus> | StatusResponse>> & {
-  readonly all?: Partial<NodeStatus>;
+export type StatusOverrides = Partial<Record<string, Partial<AdminStatus> | StatusResponse>> & {
+  readonly all?: Partial<AdminStatus>;
 };
 
 /** A healthy replica's health check result, with `peers` left empty. */
@@ -72,7 +73,7 @@ export function clusterFixture(
 ): DiagnosisInput {
   const servers = members.map(({ id, address }) => {
     const change = changes[id] ?? {};
-    const status: NodeStatus = {
+    const status: AdminStatus = {
       ...EMPTY_STATUS,
       isReplica: true,
       hasData: true,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../root.ts';
 import { brokenAnchors, brokenCitations, brokenPaths, missingNames } from './documents.ts';
-import { allPaths, isTest, readText } from './source-tree.ts';
+import { allPaths, readText } from './source-tree.ts';
 
 const paths = allPaths();
 const documents = paths.filter((path) => path.endsWith('.md'));
@@ -39,16 +39,4 @@ it('cites only existing pages and headings in messages, comments, alerts and scr
   );
   expect(sources).toContain('examples/monitoring/alerts.yml');
   expect(sources.flatMap((path) => brokenCitations(path, readText(path), pages))).toEqual([]);
-});
-
-it('does not read the replica-only fields of NodeStatus in the library', () => {
-  const marked = readText('raft/node-status.ts').matchAll(/Replica only:.*\n +readonly (\w+)/g);
-  const fields = Array.from(marked, ([, name]) => name).join('|');
-  expect(fields).toContain('isReplica');
-  const read = new RegExp(`\\.(${fields})\\b|(?<!\\$)[{,]\\s*(${fields})\\s*[,}]`);
-  const library = paths.filter(
-    (path) =>
-      /^(raft|transport|store|snapshot|worker|observer)\/.*\.ts$/.test(path) && !isTest(path),
-  );
-  expect(library.filter((path) => read.test(readText(path)))).toEqual([]);
 });

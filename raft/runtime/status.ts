@@ -8,7 +8,7 @@ import { RaftState, raftStateToString } from '../state.ts';
 import type { NodeRunner } from './node-runner.ts';
 import type { NodeContext } from './shared/context.ts';
 
-/** See `Raft.status`. The replica-only fields are constants here; a replica overrides them. */
+/** See `Raft.status`. */
 export function statusOf(runner: NodeRunner): NodeStatus {
   const { node, published, fsm, clock, peerFailures, dependencies, failure } = runner;
   const { delays } = runner.telemetry;
@@ -24,12 +24,8 @@ export function statusOf(runner: NodeRunner): NodeStatus {
   return {
     id: node.self.id,
     address: node.self.address,
-    isReplica: false,
     clusterID: node.clusterID,
-    clusterName: '',
-    isBootstrapping: false,
     role: raftStateToString(published.role),
-    waitingFor: null,
     leader: leaderIDOf(runner),
     leaderlessMs: published.leaderAddress === '' ? nowMs - runner.leaderLostMs : null,
     term: published.term,

@@ -1,4 +1,4 @@
-import { EMPTY_STATUS } from '../../addons/admin/empty-status.ts';
+import { EMPTY_NODE_STATUS } from '../../addons/admin/empty-status.ts';
 import { abortedBy } from '../../internal/abort.ts';
 import { copyBytes } from '../../internal/bytes.ts';
 import type { Channel } from '../../internal/channel.ts';
@@ -625,7 +625,7 @@ export class FakeRaft implements RaftNode {
 /** Returns a fake node's status. Fields that it does not track are empty. */
 function statusOf(raft: RaftNode, fsmIndex: number): NodeStatus {
   return {
-    ...EMPTY_STATUS,
+    ...EMPTY_NODE_STATUS,
     role: raftStateToString(raft.state()),
     leader: raft.leaderWithID().id,
     term: raft.currentTerm(),

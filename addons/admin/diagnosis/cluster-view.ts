@@ -1,10 +1,5 @@
-import {
-  type FollowerStatus,
-  type NodeStatus,
-  type Server,
-  type ServerID,
-  ServerSuffrage,
-} from '../../../index.ts';
+import { type FollowerStatus, type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import { isDisklessWorker } from '../diskless-workers.ts';
 import { WAITING } from '../empty-status.ts';
 import {
@@ -53,7 +48,7 @@ export interface ServerView extends Pick<QueriedServer, 'id' | 'address' | 'resp
   /** It holds committed entries that the leader lacks, and therefore rejects the leader's log. */
   readonly hasDiverged: boolean;
   /** Its own status; `null` if it returned none or is not the expected server. */
-  readonly status: NodeStatus | null;
+  readonly status: AdminStatus | null;
   /** The leader's replication status for it. */
   readonly follower: FollowerStatus | null;
 }
@@ -63,14 +58,14 @@ export interface ClusterView {
   readonly timeMs: number;
   readonly clusterID: string;
   /** The authoritative status: the leader's, or else the one with the newest log. */
-  readonly reference: NodeStatus | null;
+  readonly reference: AdminStatus | null;
   /** `null` unless a majority can follow it. */
   readonly leader: ServerView | null;
   readonly servers: readonly ServerView[];
   readonly counts: Counts;
 }
 
-const statusIn = (response: StatusResponse): NodeStatus | null =>
+const statusIn = (response: StatusResponse): AdminStatus | null =>
   response.kind === 'status' ? response.status : null;
 
 /** Returns the server ID in a response; empty if there is none. */
@@ -100,11 +95,11 @@ export function isQuorumRuledOut({ servers, counts, reference }: ClusterView): b
 }
 
 /** Sorts the newest log first. */
-export const byNewestLog = (one: NodeStatus, other: NodeStatus): number =>
+export const byNewestLog = (one: AdminStatus, other: AdminStatus): number =>
   other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex;
 
 /** Returns the most common cluster ID. Used when the queried server is empty. */
-function commonClusterID(statuses: readonly NodeStatus[]): string {
+function commonClusterID(statuses: readonly AdminStatus[]): string {
   const ids = statuses.map(({ clusterID }) => clusterID).filter((id) => id !== '');
   const countOf = (id: string): number => ids.filter((other) => other === id).length;
   return ids.toSorted((one, other) => countOf(other) - countOf(one))[0] ?? '';
@@ -116,8 +111,8 @@ function commonClusterID(statuses: readonly NodeStatus[]): string {
  */
 function leaderClaim(
   survey: StatusResponses,
-  statuses: readonly NodeStatus[],
-): NodeStatus | undefined {
+  statuses: readonly AdminStatus[],
+): AdminStatus | undefined {
   const runsWithoutStatus = (leader: ServerID): boolean =>
     leader !== '' &&
     survey.servers.some(
@@ -180,7 +175,7 @@ function conditionOf(
 }
 
 function hasDiverged(
-  status: NodeStatus,
+  status: AdminStatus,
   leader: ServerID,
   follower: FollowerStatus | null,
 ): boolean {
@@ -194,7 +189,7 @@ function hasDiverged(
 function serverView(
   { id, address, response }: Pick<QueriedServer, 'id' | 'address' | 'response'>,
   identity: ClusterIdentity,
-  reference: NodeStatus | null,
+  reference: AdminStatus | null,
 ): ServerView {
   const member = reference?.members.find((one) => one.id === id);
   const follower = reference?.followers.find((one) => one.id === id) ?? null;
@@ -226,7 +221,7 @@ function serverView(
 function serversOf(
   survey: StatusResponses,
   identity: ClusterIdentity,
-  reference: NodeStatus | null,
+  reference: AdminStatus | null,
 ): ServerView[] {
   const members = reference?.members ?? [];
   const notQueried: StatusResponse = {

@@ -17,7 +17,8 @@ import {
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ServerSuffrage } from '../../../raft/configuration.ts';
 import { reasonOf } from '../../../raft/failure.ts';
-import type { NodeStatus, RejectedPeer } from '../../../raft/node-status.ts';
+import type { RejectedPeer } from '../../../raft/node-status.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import { adviceText } from './advice.ts';
 import { diagnoseCluster } from './diagnose.ts';
 import type { Finding } from './diagnosis-types.ts';
@@ -512,7 +513,7 @@ it('points to the certificates, not the network, if the leader fails a TLS hands
   expect(adviceOf({ a: lost('i/o timeout') })).not.toContain('certificates');
 });
 
-it.each<[string, Partial<NodeStatus>, Partial<HealthCheck>, RegExp]>([
+it.each<[string, Partial<AdminStatus>, Partial<HealthCheck>, RegExp]>([
   ['has yet to learn the commit index', { commitIndex: 0 }, { replayIndex: 9000 }, /^wait/],
   ['has just begun its replay', { applyMs: 5 }, { replayIndex: 9000 }, /^wait/],
   [

@@ -1,4 +1,5 @@
-import type { NodeStatus, ServerID } from '../../../index.ts';
+import type { ServerID } from '../../../index.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import {
   type ClusterView,
   isQuorumRuledOut,
@@ -74,7 +75,7 @@ export function lastIndexOf({ status, response, condition }: ServerView): number
 }
 
 /** True if committed entries have waited a full progress window to be applied. */
-export function isApplyStalled(status: NodeStatus | null): boolean {
+export function isApplyStalled(status: AdminStatus | null): boolean {
   if (status === null) return false;
   return status.fsmIndex < status.commitIndex && status.applyLagMs >= PROGRESS_WINDOW_MS;
 }

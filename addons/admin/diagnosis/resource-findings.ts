@@ -1,6 +1,6 @@
-import type { NodeStatus } from '../../../index.ts';
 import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../internal/text.ts';
 import { RESTART_WINDOW_MS } from '../../../raft/internal.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import { RUNBOOKS } from '../runbooks.ts';
 import { ASIDE_ADVICE, cliInvocation, procedure, step, waitAdvice } from './advice.ts';
 import type { Advice, Problem } from './diagnosis-types.ts';
@@ -31,7 +31,9 @@ const LIMITS = Object.freeze({
 });
 
 /** Reports a server that crashes repeatedly, even if it is currently running. */
-export function crashLoop(status: Pick<NodeStatus, 'id' | 'restarts' | 'failure'>): Problem | null {
+export function crashLoop(
+  status: Pick<AdminStatus, 'id' | 'restarts' | 'failure'>,
+): Problem | null {
   const { id, restarts, failure } = status;
   if (restarts < LIMITS.restarts) return null;
   const often = `${restarts} times in the last ${humanizeDuration(RESTART_WINDOW_MS)}`;
@@ -58,7 +60,7 @@ export function crashLoop(status: Pick<NodeStatus, 'id' | 'restarts' | 'failure'
  * Reports a restarted server that has not replayed its log yet. This counts entries, because the
  * server has no pace to measure until the leader has told it the commit index.
  */
-function replay(cluster: ProgressView, server: CheckedServer, status: NodeStatus): Problem | null {
+function replay(cluster: ProgressView, server: CheckedServer, status: AdminStatus): Problem | null {
   const { id, fsmIndex } = status;
   const { replayIndex = 0, isApplying = false } = server.healthCheck ?? {};
   // Without a leader, a restarted server cannot learn which entries to replay.
@@ -73,7 +75,7 @@ function replay(cluster: ProgressView, server: CheckedServer, status: NodeStatus
   };
 }
 
-function slowApply({ healthCheck }: CheckedServer, status: NodeStatus): Problem | null {
+function slowApply({ healthCheck }: CheckedServer, status: AdminStatus): Problem | null {
   const { id, applyMs, applyLagMs } = status;
   const waiting = status.commitIndex - status.fsmIndex;
   const lagMs = Math.max(applyLagMs, waiting * applyMs);
@@ -110,7 +112,7 @@ function slowApply({ healthCheck }: CheckedServer, status: NodeStatus): Problem 
 }
 
 /** Returns a note about an event loop stall. The stall is over, since the server responded. */
-export function eventLoopStall({ id, eventLoopDelayMs }: NodeStatus): Problem | null {
+export function eventLoopStall({ id, eventLoopDelayMs }: AdminStatus): Problem | null {
   if (eventLoopDelayMs < LIMITS.eventLoopDelayMs) return null;
   const cause =
     `${id}'s event loop was blocked for ${humanizeDuration(eventLoopDelayMs)}. ` +
@@ -119,7 +121,7 @@ export function eventLoopStall({ id, eventLoopDelayMs }: NodeStatus): Problem | 
 }
 
 /** Returns a note about a snapshot worker that has failed. Snapshots are still taken. */
-export function failedSnapshotWorker({ id, snapshotWorkerFailure }: NodeStatus): Problem | null {
+export function failedSnapshotWorker({ id, snapshotWorkerFailure }: AdminStatus): Problem | null {
   if (!snapshotWorkerFailure || snapshotWorkerFailure.code === 'ERR_FSM_RESTORE') return null;
   const cause =
     `${id} has fallen back to snapshots on the main thread: ` +
@@ -127,7 +129,7 @@ export function failedSnapshotWorker({ id, snapshotWorkerFailure }: NodeStatus):
   return { code: 'snapshot-worker-failed', cause, advice: [] };
 }
 
-function unrestorableSnapshot({ id, snapshotWorkerFailure }: NodeStatus): Problem | null {
+function unrestorableSnapshot({ id, snapshotWorkerFailure }: AdminStatus): Problem | null {
   if (snapshotWorkerFailure?.code !== 'ERR_FSM_RESTORE') return null;
   return {
     code: 'snapshot-unrestorable',
@@ -139,7 +141,7 @@ function unrestorableSnapshot({ id, snapshotWorkerFailure }: NodeStatus): Proble
   };
 }
 
-function stalledDisk({ id, diskStall }: NodeStatus): Problem | null {
+function stalledDisk({ id, diskStall }: AdminStatus): Problem | null {
   if (!diskStall) return null;
   const { operation, durationMs } = diskStall;
   return {
@@ -156,7 +158,7 @@ function stalledDisk({ id, diskStall }: NodeStatus): Problem | null {
   };
 }
 
-function lowDisk({ id, diskFreeBytes }: NodeStatus, fullInMs: number | null): Problem | null {
+function lowDisk({ id, diskFreeBytes }: AdminStatus, fullInMs: number | null): Problem | null {
   const isFilling = fullInMs !== null;
   if (diskFreeBytes === null || !(isFilling || diskFreeBytes < LIMITS.diskFreeBytes)) return null;
   const when = isFilling ? `: in about ${humanizeDuration(fullInMs)}` : '';
@@ -170,7 +172,7 @@ function lowDisk({ id, diskFreeBytes }: NodeStatus, fullInMs: number | null): Pr
   };
 }
 
-function failingSnapshots({ id, snapshotFailure }: NodeStatus, address: string): Problem | null {
+function failingSnapshots({ id, snapshotFailure }: AdminStatus, address: string): Problem | null {
   if (snapshotFailure === null || snapshotFailure.count < LIMITS.failedSnapshots) return null;
   const { count } = snapshotFailure;
   return {
@@ -180,7 +182,7 @@ function failingSnapshots({ id, snapshotFailure }: NodeStatus, address: string):
   };
 }
 
-function expiringCertificate(status: NodeStatus, timeMs: number): Problem | null {
+function expiringCertificate(status: AdminStatus, timeMs: number): Problem | null {
   const { id, certificateExpiryMs: expiryMs } = status;
   if (expiryMs === null) return null;
   if (timeMs < (status.certificateWarningMs ?? expiryMs - LIMITS.certificateMs)) return null;
@@ -203,7 +205,7 @@ function expiringCertificate(status: NodeStatus, timeMs: number): Problem | null
 export function resourceProblems(
   cluster: ProgressView,
   server: CheckedServer,
-  status: NodeStatus,
+  status: AdminStatus,
 ): (Problem | null)[] {
   const { healthCheck, address } = server;
   return [

@@ -1,12 +1,13 @@
-import type { NodeStatus, ServerAddress, ServerID } from '../../../index.ts';
+import type { ServerAddress, ServerID } from '../../../index.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import type { HealthCheck } from './health-check.ts';
 
 /** The fields that any Raft server reveals in an AppendEntries response. */
-export type RaftProbeResult = Pick<NodeStatus, 'id' | 'term' | 'lastIndex'>;
+export type RaftProbeResult = Pick<AdminStatus, 'id' | 'term' | 'lastIndex'>;
 
 /** The outcome of a status request. */
 export type StatusResponse =
-  | { readonly kind: 'status'; readonly status: NodeStatus }
+  | { readonly kind: 'status'; readonly status: AdminStatus }
   /** It speaks only Raft: a Go server, or a node without `serveAdmin`. */
   | ({ readonly kind: 'raft' } & RaftProbeResult)
   /** No response. Only a closed port (`ECONNREFUSED`) is evidence that the server is stopped. */
@@ -25,7 +26,7 @@ export interface QueriedServer {
 }
 
 /** Identifies a cluster. An empty server has no cluster ID, and a Raft node has no cluster name. */
-export type ClusterIdentity = Pick<NodeStatus, 'clusterID' | 'clusterName'>;
+export type ClusterIdentity = Pick<AdminStatus, 'clusterID' | 'clusterName'>;
 
 /** Status responses from the server that the operator specified and all members of its cluster. */
 export interface StatusResponses {
@@ -57,7 +58,7 @@ export function isForeign(
 export function ownStatusIn(
   identity: ClusterIdentity,
   { id, response }: QueriedServer,
-): NodeStatus | null {
+): AdminStatus | null {
   if (response.kind !== 'status' || isForeign(identity, response.status)) return null;
   const { status } = response;
   const hasOurID = identity.clusterID !== '' && status.clusterID === identity.clusterID;
@@ -65,6 +66,6 @@ export function ownStatusIn(
 }
 
 /** Returns the statuses that belong to the queried cluster. */
-export function statusesOf({ identity, servers }: StatusResponses): NodeStatus[] {
+export function statusesOf({ identity, servers }: StatusResponses): AdminStatus[] {
   return servers.flatMap((server) => ownStatusIn(identity, server) ?? []);
 }

@@ -1,7 +1,8 @@
-import { ErrNotLeader, type NodeStatus, type ServerID, ServerSuffrage } from '../../../index.ts';
+import { ErrNotLeader, type ServerID, ServerSuffrage } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 import { assertNonEmptyString, assertString, objectOf } from '../../../internal/validators.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import { readNothing } from './bodies.ts';
 import { assertClusterID } from './members.ts';
 import {
@@ -12,7 +13,7 @@ import {
   requireNode,
 } from './request.ts';
 
-type Stopped = Pick<NodeStatus, 'clusterID' | 'id'>;
+type Stopped = Pick<AdminStatus, 'clusterID' | 'id'>;
 
 /** Asks the leader to confirm that a majority has all committed entries without this server. */
 export const CONFIRM_RESET: AdminRequest<Stopped, null> = {
@@ -29,7 +30,7 @@ const SILENCE_MS = 1000;
 const POLL_INTERVAL_MS = 20;
 
 /** True if a majority of all voters has the entry at `index`, not counting the copy on `id`. */
-function hasMajorityWithout(id: ServerID, leader: NodeStatus, index: number): boolean {
+function hasMajorityWithout(id: ServerID, leader: AdminStatus, index: number): boolean {
   const followers = leader.followers.filter(({ matchIndex }) => matchIndex >= index);
   const holders = [leader, ...followers].map((one) => one.id).filter((one) => one !== id);
   const voters = leader.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
@@ -37,7 +38,7 @@ function hasMajorityWithout(id: ServerID, leader: NodeStatus, index: number): bo
 }
 
 /** True if the leader is in contact with `id`, which the caller may be unable to reach. */
-function isResponding(id: ServerID, leader: NodeStatus): boolean {
+function isResponding(id: ServerID, leader: AdminStatus): boolean {
   const follower = leader.followers.find((one) => one.id === id);
   if (follower === undefined) return id === leader.id;
   return follower.failure === null && follower.sinceLastContactMs < SILENCE_MS;

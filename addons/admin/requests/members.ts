@@ -1,7 +1,6 @@
 import {
   ErrNotLeader,
   ErrRaftShutdown,
-  type NodeStatus,
   type RaftNode,
   RaftState,
   type Server,
@@ -18,6 +17,7 @@ import {
   oneOf,
   type Validator,
 } from '../../../internal/validators.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import { readNothing } from './bodies.ts';
 import {
   type AdminTarget,
@@ -32,7 +32,7 @@ import { readServer } from './status.ts';
 export const ENQUEUE_TIMEOUT_MS = 10_000;
 
 /** The cluster state that the operator saw. The leader rejects the request if it has changed. */
-export type ExpectedClusterState = Pick<NodeStatus, 'clusterID' | 'term' | 'configurationIndex'>;
+export type ExpectedClusterState = Pick<AdminStatus, 'clusterID' | 'term' | 'configurationIndex'>;
 
 /** A single-server membership change. */
 export interface MemberChange extends ExpectedClusterState {
@@ -63,7 +63,7 @@ export const CHANGE_MEMBERS = adminRequest(40, 'change members', readChange, rea
 export const TRANSFER = adminRequest(41, 'transfer', readTransfer, readNothing);
 
 /** Throws if a request was meant for another cluster, such as one that used this address before. */
-export function assertClusterID(status: NodeStatus, clusterID: string): void {
+export function assertClusterID(status: AdminStatus, clusterID: string): void {
   if (status.clusterID === clusterID) return;
   const [own, other] = [status.clusterID, clusterID].map((id) => id || 'unknown');
   const text = `expected a request for cluster ${own}, got one for cluster ${other}`;

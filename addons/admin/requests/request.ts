@@ -1,8 +1,9 @@
-import type { LogStore, NodeStatus, Raft, SnapshotStore, Transport } from '../../../index.ts';
+import type { LogStore, Raft, SnapshotStore, Transport } from '../../../index.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import type { Validator } from '../../../internal/validators.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import type { Progress, ReplicaHealthCheck } from '../diagnosis/health-check.ts';
 import type { Dialer } from './admin-client.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
@@ -37,7 +38,7 @@ export function adminRequest<Params, Result>(
 
 /** The server that admin requests operate on. */
 export interface AdminTarget {
-  status(): NodeStatus;
+  status(): AdminStatus;
   progress(): Progress;
   /** Set only on replicas. Never rejects. */
   readonly checkReplica?: () => Promise<ReplicaHealthCheck>;

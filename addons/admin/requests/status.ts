@@ -1,7 +1,6 @@
 import {
   type FollowerStatus,
   type NodeFailure,
-  type NodeStatus,
   type Server,
   ServerSuffrage,
   type SnapshotFailure,
@@ -15,6 +14,7 @@ import {
   orNull,
 } from '../../../internal/validators.ts';
 import type { DiskStall, RejectedPeer } from '../../../raft/internal.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import { EMPTY_STATUS } from '../empty-status.ts';
 import { readNothing, readPrintable } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, createHandler, type Handler } from './request.ts';
@@ -52,7 +52,7 @@ const readRejectedPeer = objectOf<RejectedPeer>({
   reason: oneOf('cluster-mismatch', 'not-a-member', 'committed-conflict'),
 });
 
-const readStatus = objectOf<NodeStatus>(
+const readStatus = objectOf<AdminStatus>(
   {
     id: readPrintable,
     address: readPrintable,
@@ -96,7 +96,7 @@ const readStatus = objectOf<NodeStatus>(
 export const PADDING_BYTES = 10_000;
 
 /** Requests a server's own status. Works without a leader. */
-export const STATUS: AdminRequest<null, NodeStatus> = {
+export const STATUS: AdminRequest<null, AdminStatus> = {
   kind: 32,
   name: 'status',
   permission: 'status',
@@ -106,7 +106,7 @@ export const STATUS: AdminRequest<null, NodeStatus> = {
 };
 
 /** Redacts error details, which may contain application data. */
-function redactDetails(status: NodeStatus): NodeStatus {
+function redactDetails(status: AdminStatus): AdminStatus {
   const { failure, snapshotFailure, snapshotWorkerFailure, followers } = status;
   return {
     ...status,

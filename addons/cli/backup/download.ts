@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import type { NodeStatus } from '../../../index.ts';
 import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { parseSnapshotName } from '../../../snapshot/internal.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import { BARRIER, END_STREAM, OPEN_BACKUP, READ_BACKUP } from '../../admin/requests/backup.ts';
 import { STATUS } from '../../admin/requests/status.ts';
 import { STREAM_EXPIRY_MS } from '../../admin/requests/stream-slot.ts';
@@ -18,7 +18,7 @@ const END_STREAM_MS = 2000;
 
 /** A server and the status it reported. */
 export interface IdentifiedServer extends Recipient {
-  readonly status: NodeStatus;
+  readonly status: AdminStatus;
 }
 
 /** Fetches a server's ID and status. */

@@ -1,5 +1,5 @@
-import type { NodeStatus } from '../../../index.ts';
 import { humanizeCount } from '../../../internal/text.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import { STATUS } from '../../admin/requests/status.ts';
 import { LOCKS, type LockList } from '../../replica/admin/locks.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
@@ -23,7 +23,7 @@ function formatLocks({ requests, count }: LockList): string[] {
   return omitted > 0 ? [...table, `and ${humanizeCount(omitted)} more`] : table;
 }
 
-function warningOf({ id, isReplica, leader }: NodeStatus): string | null {
+function warningOf({ id, isReplica, leader }: AdminStatus): string | null {
   if (!isReplica) return `${id} is a newRaft() node. Locks require startReplica().`;
   return leader === '' ? `warning: ${id} has no known leader, so this list may be stale` : null;
 }

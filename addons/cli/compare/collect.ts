@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { NodeStatus, Server, ServerID } from '../../../index.ts';
+import type { Server, ServerID } from '../../../index.ts';
 import { humanizeDuration, printable, QUORATE } from '../../../internal/text.ts';
 import { asError } from '../../../raft/internal.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import type { Digest, HashedItem } from '../../admin/compare/digest.ts';
 import type { StatusResponses } from '../../admin/diagnosis/status-responses.ts';
 import {
@@ -24,7 +25,7 @@ const MAX_FETCHED_BUCKETS = 10;
 
 const reasonOf = (error: unknown): string => printable(asError(error).message);
 
-function findLeader({ servers }: StatusResponses): NodeStatus {
+function findLeader({ servers }: StatusResponses): AdminStatus {
   const statuses = servers.flatMap(({ response }) =>
     response.kind === 'status' ? response.status : [],
   );
@@ -91,7 +92,7 @@ class Collector {
   }
 
   /** Appends the barrier, and returns its index. */
-  async mark(leader: NodeStatus, waitMs: number): Promise<number> {
+  async mark(leader: AdminStatus, waitMs: number): Promise<number> {
     const member = this.#members.find(({ id }) => id === leader.id) ?? leader;
     try {
       return await this.#connection.call(member, MARK_COMPARISON, this.#name, waitMs);

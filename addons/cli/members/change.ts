@@ -1,6 +1,7 @@
-import type { NodeStatus, Server } from '../../../index.ts';
+import type { Server } from '../../../index.ts';
 import { printable } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import { labelAdvice, NEW_ID_ADVICE } from '../../admin/diagnosis/advice.ts';
 import { CHANGE_MEMBERS } from '../../admin/requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
@@ -46,13 +47,13 @@ async function assertReachable(session: Session, { id, address }: Plan): Promise
 async function findOutcome(
   session: Session,
   plan: Plan,
-  asked: NodeStatus,
+  asked: AdminStatus,
   error: Error,
 ): Promise<readonly Server[]> {
   const isInvitation = asked.isReplica && plan.action === 'add';
-  const isSuperseded = ({ term, configurationIndex }: NodeStatus): boolean =>
+  const isSuperseded = ({ term, configurationIndex }: AdminStatus): boolean =>
     !isInvitation && (term > asked.term || configurationIndex > asked.configurationIndex);
-  const isDecisive = (status: NodeStatus) =>
+  const isDecisive = (status: AdminStatus) =>
     isApplied(plan, status.members) || isSuperseded(status);
   const leader = await session.waitForLeader(asked, isDecisive);
   if (leader === null) throw session.unknownOutcome('the change may still take effect', error);

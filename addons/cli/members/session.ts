@@ -1,8 +1,8 @@
-import type { NodeStatus } from '../../../index.ts';
 import { printable, QUORATE } from '../../../internal/text.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 import { asError, codeOf } from '../../../raft/internal.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import {
   isForeign,
   type StatusResponses,
@@ -37,7 +37,7 @@ export function preconditionOf({
   clusterID,
   term,
   configurationIndex,
-}: NodeStatus): ExpectedClusterState {
+}: Pick<AdminStatus, 'clusterID' | 'term' | 'configurationIndex'>): ExpectedClusterState {
   return { clusterID, term, configurationIndex };
 }
 
@@ -87,10 +87,10 @@ export class Session {
    * @param withoutAdmin servers that report no status; if one is the leader, a follower's status is used
    */
   async waitForLeader(
-    before: NodeStatus,
-    isDecisive: (leader: NodeStatus) => boolean,
+    before: AdminStatus,
+    isDecisive: (leader: AdminStatus) => boolean,
     withoutAdmin: View['withoutAdmin'] = new Set(),
-  ): Promise<NodeStatus | null> {
+  ): Promise<AdminStatus | null> {
     const endMs = systemClock.monotonicMs() + this.#timeoutMs;
     /** For each term, an entry of that term. */
     const entries = new Map<number, number>();

@@ -1,6 +1,6 @@
-import type { NodeStatus } from '../../../index.ts';
 import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import type { StatusResponses } from '../../admin/diagnosis/status-responses.ts';
 import { TAKE_SNAPSHOT } from '../../admin/requests/backup.ts';
 import type { Recipient } from '../connection.ts';
@@ -13,7 +13,7 @@ function selectTarget(
   survey: StatusResponses,
   address: string,
   id: string | undefined,
-): [Recipient, NodeStatus] {
+): [Recipient, AdminStatus] {
   const contact = contactOf(survey, address);
   if (id === undefined || id === contact.id) return [{ id: contact.id, address }, contact];
   const asked = survey.servers.find((server) => server.id === id);

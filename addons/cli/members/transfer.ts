@@ -1,5 +1,5 @@
-import type { NodeStatus } from '../../../index.ts';
 import { QUORATE } from '../../../internal/text.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import { TRANSFER } from '../../admin/requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import type { Prompter } from './prompter.ts';
@@ -22,10 +22,10 @@ export function pickSuccessor({ leader, running, withoutAdmin }: View): string {
  */
 export async function transferLeadership(
   session: Session,
-  leader: NodeStatus,
+  leader: AdminStatus,
   id: string,
   withoutAdmin?: View['withoutAdmin'],
-): Promise<NodeStatus> {
+): Promise<AdminStatus> {
   const error = await session.send(leader, TRANSFER, { ...preconditionOf(leader), id });
   const next = await session.waitForLeader(leader, ({ term }) => term > leader.term, withoutAdmin);
   if (next === null) throw session.unknownOutcome('no new leader has responded yet', error);

@@ -1,5 +1,6 @@
-import { type NodeStatus, type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
+import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
 import { QUORATE } from '../../../internal/text.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import {
   type QueriedServer,
   type StatusResponses,
@@ -15,7 +16,7 @@ const ONLY_RAFT = 'is a Go server, or lacks serveAdmin()';
 
 /** The state of a cluster with a leader, as previewed before a change. */
 export interface View {
-  readonly leader: NodeStatus;
+  readonly leader: AdminStatus;
   /** Members that respond to the CLI or to the leader. */
   readonly running: ReadonlySet<ServerID>;
   /** Running members that report no status, and so could not serve admin requests as leader. */
@@ -23,7 +24,7 @@ export interface View {
 }
 
 /** Returns a surveyed server's status. Throws if it reported none. */
-export function statusOf({ id, address, response }: QueriedServer): NodeStatus {
+export function statusOf({ id, address, response }: QueriedServer): AdminStatus {
   if (response.kind === 'status') return response.status;
   if (response.kind !== 'raft') {
     throw new Failure(Exit.CannotRun, `could not query ${id || address}: ${response.error}`);
@@ -32,14 +33,14 @@ export function statusOf({ id, address, response }: QueriedServer): NodeStatus {
 }
 
 /** Returns the status of the server given on the command line. */
-export function contactOf({ servers }: StatusResponses, address: string): NodeStatus {
+export function contactOf({ servers }: StatusResponses, address: string): AdminStatus {
   const asked = servers.find((server) => server.address === address) ?? servers[0];
   if (asked === undefined) throw new Failure(Exit.CannotRun, `could not query ${address}`);
   return statusOf(asked);
 }
 
 /** Returns the self-declared leader of this cluster with the highest term. */
-export function leaderOf(survey: StatusResponses, clusterID: string): NodeStatus | undefined {
+export function leaderOf(survey: StatusResponses, clusterID: string): AdminStatus | undefined {
   return statusesOf(survey)
     .filter((status) => status.role === 'Leader' && [status.clusterID, ''].includes(clusterID))
     .sort((a, b) => b.term - a.term)[0];
@@ -57,7 +58,7 @@ export function assertLeaderHasAdminAPI(
   throw refusal(`the leader ${leader} ${ONLY_RAFT}, so it cannot serve this request`, advice);
 }
 
-function noLeaderError(survey: StatusResponses, address: string, contact: NodeStatus): Failure {
+function noLeaderError(survey: StatusResponses, address: string, contact: AdminStatus): Failure {
   const named = survey.servers.find(({ id }) => id !== '' && id === contact.leader);
   const advice =
     contact.members.length === 0

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import { voters } from '../../../dev/fixtures/core.ts';
-import type { NodeStatus } from '../../../index.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import { DISKLESS_WORKER_PREFIX } from '../../admin/diskless-workers.ts';
 import { EMPTY_STATUS } from '../../admin/empty-status.ts';
 import { findRecoveryBlocker } from '../recovery-checks.ts';
 import { statusOf } from './former-members.ts';
 
 const { servers: members } = voters('a', 'b', 'c');
-const REPLACEMENT: NodeStatus = {
+const REPLACEMENT: AdminStatus = {
   ...EMPTY_STATUS,
   id: 'x',
   clusterID: 'ours',
@@ -20,7 +20,7 @@ const REPLACEMENT: NodeStatus = {
 };
 const WITH_SURVIVOR = { members: voters('a', 'x', 'y').servers };
 
-it.each<[string, string, Partial<NodeStatus>, string | null]>([
+it.each<[string, string, Partial<AdminStatus>, string | null]>([
   ['has a leader', 'ours', WITH_SURVIVOR, 'y is the leader: start this server normally'],
   ['no longer lists the survivor', 'ours', {}, 'y is the leader: a is no longer a member'],
   ['completes a majority', 'ours', { ...WITH_SURVIVOR, leader: '' }, '2 of 3 voters'],

@@ -1,4 +1,5 @@
-import type { NodeStatus, Server, ServerAddress } from '../../../index.ts';
+import type { Server, ServerAddress } from '../../../index.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import type { ClusterIdentity } from '../../admin/diagnosis/status-responses.ts';
 
 type ServerRef = Pick<Server, 'id' | 'address'>;
@@ -14,10 +15,10 @@ export class Routes {
   /** The cluster identity of the first server in the last survey. */
   identity: ClusterIdentity = { clusterID: '', clusterName: '' };
   /** Directly reachable servers, by dialed address. */
-  readonly #reached = new Map<ServerAddress, NodeStatus>();
+  readonly #reached = new Map<ServerAddress, AdminStatus>();
 
   /** Records the result of a direct query; `status` is `null` if the server reported none. */
-  recordResult(address: ServerAddress, status: NodeStatus | null): void {
+  recordResult(address: ServerAddress, status: AdminStatus | null): void {
     if (status === null) this.#reached.delete(address);
     else this.#reached.set(address, status);
   }

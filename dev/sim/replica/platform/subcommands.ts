@@ -109,7 +109,7 @@ function queryMember({ hosts }: Operator, member: MemberResponse['member']): Mem
     return { member, status: new Error('no response') };
   }
   const waiting = { ...EMPTY_STATUS, id, hasData: storedClusterID(host) !== '' };
-  return { member, status: host.running.raft?.status() ?? waiting };
+  return { member, status: { ...waiting, ...host.running.raft?.status() } };
 }
 
 /**
