@@ -5,7 +5,6 @@
  * Raft port, to export health gauges, and to log leader changes and unreachable followers. Replicas
  * include all of this already.
  *
- * @experimental
  * @packageDocumentation
  */
 

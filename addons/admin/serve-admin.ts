@@ -78,8 +78,6 @@ export function adminProtocol(target: Omit<AdminTarget, 'dialer'>): Protocol {
  * serveAdmin(raft); // `quorate status` can now inspect this node
  * await raft.shutdown();
  * ```
- *
- * @experimental
  */
 export function serveAdmin(raft: Raft): void {
   if (!Raft.is(raft)) throwInvalid('raft', 'the node that newRaft() resolves with', raft);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Exit } from '../../addons/cli/terminal/exit.ts';
 import { quorate } from '../fixtures/admin/admin-cluster.ts';
-import { readText } from '../lint/source-tree.ts';
+import { allPaths, readText } from '../lint/source-tree.ts';
 
 const page = readText('docs/reference/cli.md');
 /** `--no-install` belongs to npx. */
@@ -28,4 +28,27 @@ it('documents every CLI subcommand and flag in docs/reference/cli.md, and no unk
 
 it('documents every exit code in docs/reference/cli.md', () => {
   expect(page.match(/(?<=^\| )\d(?= \|)/gm)).toEqual(Object.values(Exit).map(String));
+});
+
+it('has every stable subcommand and option, and the runbooks need no others', async () => {
+  const table = /^### The CLI$.*?^## /ms.exec(readText('docs/reference/versioning.md'))?.[0] ?? '';
+  const stable = new Set(Array.from(table.matchAll(/`([a-z -]+)`/g), ([, name = '']) => name));
+  const helps = await collectHelp();
+  const names = new Set(helps.flatMap(([name, help]) => [name, ...(help.match(FLAG) ?? [])]));
+  expect([...stable].filter((name) => !names.has(name))).toEqual([]);
+
+  const runbooks = allPaths()
+    .filter((path) => /^docs\/(operations|migration)\//.test(path))
+    .map(readText)
+    .join('\n')
+    .replaceAll('--dry-run=client', ''); // a flag of kubectl
+  const isUsed = (name: string) =>
+    new RegExp(`${name.startsWith('--') ? '' : 'quorate '}${name}(?![\\w-])`).test(runbooks);
+  // All but --json apply only to replicas.
+  expect([...names].filter((name) => !stable.has(name) && isUsed(name)).sort()).toEqual([
+    '--json',
+    '--map',
+    '--tokens-above',
+    'init',
+  ]);
 });
