@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { appendFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -136,7 +137,9 @@ export async function run(args: string[]): Promise<void> {
   const rows: RowResult[] = [];
   const command = args.length === 0 ? 'npm run bench' : `npm run bench -- ${args.join(' ')}`;
   const machine = await describeMachine();
-  const results: Results = { date: new Date().toISOString(), command, machine, etcd, rows };
+  const describe = ['describe', '--always', '--dirty', '--abbrev=8', '--exclude=*'];
+  const commit = execFileSync('git', describe, { encoding: 'utf8' }).trim();
+  const results: Results = { date: new Date().toISOString(), commit, command, machine, etcd, rows };
   for (const [at, row] of plan.rows.entries()) {
     const left = minutes(estimateSeconds(plan.rows.slice(at), plan));
     const time = `${minutes(process.uptime())} elapsed, about ${left} left`;

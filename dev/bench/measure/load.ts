@@ -39,5 +39,6 @@ export async function sampleLoad(
     cpuMicroseconds: after.map(
       ({ cpuSeconds }, i) => ((cpuSeconds - (before[i]?.cpuSeconds ?? 0)) * MICROSECONDS) / ops,
     ),
+    memoryMB: Math.max(...after.map(({ anonymousBytes }) => anonymousBytes)) / 1e6,
   };
 }

@@ -12,6 +12,8 @@ const ticksPerSecond = Number(execFileSync('getconf', ['CLK_TCK'], { encoding: '
 export interface Cost {
   readonly cpuSeconds: number;
   readonly rssBytes: number;
+  /** Excludes mapped files, such as those of LMDB and BoltDB. */
+  readonly anonymousBytes: number;
   readonly peakBytes: number;
 }
 
@@ -31,6 +33,7 @@ export async function costOf(pid: number): Promise<Cost> {
   return {
     cpuSeconds: ticks / ticksPerSecond,
     rssBytes: bytesOf(status, 'VmRSS'),
+    anonymousBytes: bytesOf(status, 'RssAnon'),
     peakBytes: bytesOf(status, 'VmHWM'),
   };
 }

@@ -8,6 +8,8 @@ export interface Sample {
   readonly p99Ms?: number;
   /** Each process's CPU time per operation, leader first. */
   readonly cpuMicroseconds?: readonly number[];
+  /** Load rows only: the anonymous memory of the largest process, at the end of the round. */
+  readonly memoryMB?: number;
   /** Delay rows only, whose `value` is the median latency: one round trip plus one sync. */
   readonly limitMs?: number;
   /** Large-state and snapshot rows: the duration of the snapshot or checkpoint. */

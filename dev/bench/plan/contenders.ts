@@ -2,7 +2,7 @@ import type { Kind } from '../../processes/cluster/peer-process.ts';
 
 interface BaseContender {
   readonly name: string;
-  /** Shows the effect of tuning. It has no ratio, because the baseline may be tuned. */
+  /** Lacks a recommended setting, and shows its effect. The chart and the targets omit it. */
   readonly isReference?: boolean;
 }
 

@@ -136,13 +136,21 @@ function fullyTuned(contender: NodeContender): NodeContender {
   return withTunedGC(batching(contender));
 }
 
-/** Go runs with and without tuning. quorate follows its own advice for a small heap. */
+/** Both sides run with and without tuning their garbage collectors. */
 function writeRows(): Row[] {
   const tunedGo = (tune: typeof batching) => [bolt, go].flatMap((each) => [tune(each), each]);
-  const few = { ours: [lmdb, node], baselines: tunedGo(fullyTuned) };
+  const reference = (ours: NodeContender): NodeContender => ({ ...ours, isReference: true });
+  const few = {
+    ours: [lmdb, node].flatMap((ours) => [withTunedGC(ours), reference(ours)]),
+    baselines: tunedGo(fullyTuned),
+  };
   const hundreds = {
     ...few,
-    ours: few.ours.flatMap((ours) => [batching(ours), { ...ours, isReference: true }]),
+    ours: [lmdb, node].flatMap((ours) => [
+      fullyTuned(ours),
+      reference(batching(ours)),
+      reference(ours),
+    ]),
   };
   return [
     // A single writer has nothing to batch.

@@ -36,8 +36,7 @@ const ROWS = [
   {
     id: /^snapshot\/degraded$/,
     title: 'p99 write latency during a snapshot',
-    detail:
-      '400 MB at 125 MB/s, one follower down; quorate\nuses a worker thread and syncs incrementally',
+    detail: '400 MB to an emulated 125 MB/s disk, one follower\ndown; quorate uses a worker thread',
   },
   {
     id: /^recovery\/kill$/,
@@ -47,12 +46,12 @@ const ROWS = [
   {
     id: /^write\/1$/,
     title: 'Writes per second, one writer',
-    detail: 'Loopback, 256-byte commands',
+    detail: 'Loopback, 256-byte commands;\nquorate calls tuneGC()',
   },
   {
     id: /^write\/1024$/,
     title: 'Writes per second, 1,024 writers',
-    detail: 'Loopback, 256-byte commands, large batches',
+    detail: 'Loopback, 256-byte commands, large batches;\nquorate calls tuneGC()',
   },
 ];
 

@@ -30,6 +30,7 @@ async function rewrite(file: string, part: Section, text: string): Promise<void>
 export async function run([file = RESULTS_FILE]: string[]): Promise<void> {
   const results: Results = JSON.parse(await readFile(file, 'utf8'));
   const flaws = flawsOfRun(results.rows);
+  if (results.commit.endsWith('-dirty')) flaws.push('the run had uncommitted changes');
   if (flaws.length > 0) throw new Error(`cannot publish ${file}: ${flaws.join('; ')}`);
   const { rows } = results;
   await writeFile(`docs/${CHART}`, renderChart(results));

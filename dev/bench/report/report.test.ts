@@ -6,7 +6,7 @@ import { defaultRows } from '../plan/rows.ts';
 import { renderChart } from './chart.ts';
 import { formatTables } from './report.ts';
 import { flawsOfRun, type Results, type RowResult } from './results.ts';
-import { formatReadmeSummary, formatSummary } from './summary.ts';
+import { formatReadmeSummary, formatSummary, formatTuningEffects } from './summary.ts';
 import { formatTargets } from './targets.ts';
 
 function seriesOf(contender: Contender, values = [100, 100, 100], fields = {}): Series {
@@ -33,7 +33,7 @@ const allRows = runWith();
 
 function resultsOf(rows: readonly RowResult[]): Results {
   const machine = { cpu: '', cores: 2, memoryGiB: 1, system: '', node: '', go: '', fsyncMs: 1 };
-  return { date: '', command: '', machine, etcd: null, rows };
+  return { date: '', commit: 'abc123', command: '', machine, etcd: null, rows };
 }
 
 const unwrap = (text: string): string => text.replaceAll(/\s+/g, ' ');
@@ -53,15 +53,41 @@ describe('a published run', () => {
     for (const text of [formatSummary(rows), renderChart(resultsOf(rows))]) {
       expect(verdict.exec(text)?.[0] ?? null).toBe(expected);
     }
-    const [wins, losses] = unwrap(formatReadmeSummary(rows)).split('Go is faster');
+    const [wins, losses] = unwrap(formatReadmeSummary(rows)).split(/Go wins|The WAL/);
     expect(wins?.includes('×')).toBe(expected === 'quorate by 2');
     expect(losses?.includes('×')).toBe(expected === 'Go by 2');
   });
 
-  it('says where Go is faster with raft-wal', () => {
+  it('compares each store only with its counterpart', () => {
     expect(unwrap(formatReadmeSummary(runWith('read/1', [40, 50, 60])))).toMatch(
       /BoltDB.* no measured workload.* raft-wal.* a single reader .*\(2×\)\.$/,
     );
+    const slowLMDB = runWith('service/lmdb', [200, 200, 200]);
+    expect(unwrap(formatReadmeSummary(slowLMDB))).toMatch(/\(2×\).* raft-wal[^×]*$/);
+  });
+
+  it('marks emulated figures, and names the commit', () => {
+    expect(unwrap(formatReadmeSummary(runWith('delay/lan-1', [50, 50, 50])))).toContain(
+      '(2×, emulated)',
+    );
+    expect(formatTables(resultsOf(allRows))).toContain('commit abc123');
+  });
+
+  it('keeps a loss that tuneGC() avoids', () => {
+    const rows = allRows
+      .filter(({ id }) => id === 'write/4k')
+      .map((row) => ({
+        ...row,
+        ours: row.ours.map(({ contender }) =>
+          contender.isReference
+            ? seriesOf(contender, [50], { memoryMB: 100 })
+            : seriesOf(contender, [100], { memoryMB: 160 }),
+        ),
+      }));
+    expect(formatSummary(rows)).toContain('4 KiB, no `tuneGC()` | Go by 2×');
+    expect(formatTables(resultsOf(rows))).toContain('WAL | large batches | 50 | **0.5** |');
+    expect(formatTuningEffects(rows)).toContain('WAL | `tuneGC()` | **2** | 60 |');
+    expect(formatTuningEffects(rows)).toContain('WAL | large batches | **1** | 0 |');
   });
 
   it("shows the limit and Go's settings beside each latency", () => {

@@ -3,7 +3,6 @@ import { labelOf, settingsOf } from '../plan/contenders.ts';
 import { DISK_BYTES_PER_SECOND, FLUSH_MS } from '../plan/rows.ts';
 import { formatNumber, formatRange, formatRatio, formatTable, wrap } from './markdown.ts';
 import {
-  comparedSeries,
   type Field,
   fastestBaseline,
   isThroughput,
@@ -32,7 +31,7 @@ const SECTIONS = [
     title: 'Write throughput and latency',
     ids: /^write\//,
     caption:
-      "Three Raft nodes on loopback, with the writers in the leader's process. quorate uses the [recommended settings](#tuning-your-service), and Go runs both tuned and with its defaults.",
+      "Three Raft nodes on loopback, with the writers in the leader's process. Both sides run with and without their [tuning](#tuning-your-service).",
   },
   {
     title: 'Read throughput',
@@ -95,6 +94,7 @@ function columnsOf(row: RowResult): Column[] {
       ['Operations/s', 'value'],
       ['CPU per operation, µs', 'cpuMicroseconds'],
       ['p99, ms', 'p99Ms'],
+      ['Memory, MB', 'memoryMB'],
     ];
   }
   if (row.kind === 'delay') {
@@ -147,7 +147,8 @@ export function formatValue(series: Series, field: Field, unit = ''): string {
 function ratioCell(row: RowResult, series: Series): string {
   const baseline = fastestBaseline(row);
   if (series === baseline) return 'baseline';
-  if (baseline === undefined || !comparedSeries(row).includes(series)) return '';
+  if (baseline === undefined || !row.ours.includes(series) || series.samples.length === 0)
+    return '';
   return formatRatio(ratioOf(row, series, baseline));
 }
 
@@ -208,11 +209,11 @@ export function formatFailures(rows: readonly RowResult[]): string {
 }
 
 /** Formats a run's command, versions and hardware as Markdown. */
-export function formatEnvironment({ date, command, machine, etcd }: Results): string {
+export function formatEnvironment({ date, commit, command, machine, etcd }: Results): string {
   const { cpu, cores, memoryGiB, system, node, go, fsyncMs } = machine;
   const versions = [`Node ${node}`, go, ...(etcd === null ? [] : [`etcd ${etcd}`])].join(', ');
   return [
-    `One run of \`${command}\` on ${date.slice(0, 10)}, with ${versions}.`,
+    `One run of \`${command}\` on ${date.slice(0, 10)}, at commit ${commit}, with ${versions}.`,
     `All processes share ${cores} cores of ${cpu} and ${memoryGiB} GiB, on ${system}.`,
     `An fsync of 4 KiB takes ${formatNumber(fsyncMs, 2)} ms.`,
   ].join('\n');

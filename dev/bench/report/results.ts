@@ -20,6 +20,8 @@ export interface RowResult extends Pick<Row, 'id' | 'name' | 'kind' | 'hasLargeH
 /** The saved results of a benchmark run. */
 export interface Results {
   readonly date: string;
+  /** The measured commit. It ends in `-dirty` if there were uncommitted changes. */
+  readonly commit: string;
   readonly command: string;
   readonly machine: Machine;
   /** The etcd version, or `null` if etcd was not measured. */

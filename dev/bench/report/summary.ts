@@ -1,6 +1,7 @@
 // Every statement about who is faster is derived from the results, so that it cannot go stale.
 import type { Series } from '../measure/trial.ts';
-import { contenders, settingsOf } from '../plan/contenders.ts';
+import { contenders, labelOf, settingsOf } from '../plan/contenders.ts';
+import { isEmulated } from '../plan/rows.ts';
 import type { Interval } from '../statistics.ts';
 import {
   formatFactor,
@@ -112,38 +113,51 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
 }
 
 function formatWorkload({ row, ratio }: Comparison): string {
-  return `${PLAIN_NAMES.get(row.id) ?? row.name} (${formatFactor(ratio)})`;
+  const emulated = isEmulated(row) ? ', emulated' : '';
+  return `${PLAIN_NAMES.get(row.id) ?? row.name} (${formatFactor(ratio)}${emulated})`;
 }
 
-/** Names the workloads in which Go wins with the given store, each with its largest factor. */
-function formatLosses(
+/** Lists the wins and losses of one of our stores against its counterpart in Go. */
+function formatPair(
   rows: readonly RowResult[],
-  store: string | undefined,
+  title: string,
+  store: string,
   other: string,
 ): string {
-  const names = rows.filter(isComparable).flatMap((row) => {
-    const [worst] = compare([row], /^(?!more\/)/, store, other)
-      .filter(({ ratio }) => winnerOf(ratio) === 'Go')
-      .sort((a, b) => a.ratio.middle - b.ratio.middle);
-    return worst ? [formatWorkload(worst)] : [];
-  });
-  return formatList(names);
+  const wonBy = (winner: string, ids: RegExp): string => {
+    const won = compare(rows.filter(isComparable), ids, store, other).filter(
+      ({ ratio }) => winnerOf(ratio) === winner,
+    );
+    return formatList(won.map(formatWorkload));
+  };
+  const wins = wonBy('quorate', HEADLINE_ROWS) || 'no headline workload';
+  const losses = wonBy('Go', /^(?!more\/)/) || 'no measured workload';
+  return `- **${title}:** quorate wins on ${wins}. Go wins on ${losses}.`;
 }
 
-/** The text under the README's chart, which says where quorate is faster, and then where Go is. */
+/** The text under the README's chart, which compares each store with its counterpart in Go. */
 export function formatReadmeSummary(rows: readonly RowResult[]): string {
-  const none = 'no measured workload';
-  const wins = compare(rows, HEADLINE_ROWS, lmdb.store, bolt.name)
-    .filter(({ ratio }) => winnerOf(ratio) === 'quorate')
-    .map(formatWorkload);
   const lines = [
-    `With LMDB, quorate beats Go with BoltDB on ${formatList(wins) || 'no headline workload'}. Go is faster in these workloads:`,
-    '',
-    `- **With BoltDB, against LMDB:** ${formatLosses(rows, lmdb.store, bolt.name) || none}.`,
-    `- **With raft-wal, against the slower measured quorate store:** ${formatLosses(rows, undefined, go.name) || none}.`,
+    formatPair(rows, 'LMDB against BoltDB', lmdb.store, bolt.name),
+    formatPair(rows, 'The WAL against raft-wal', node.store, go.name),
   ];
   if (!rows.every(isComparable)) lines.push('', 'The service results were not comparable.');
   return lines.map((line) => wrap(line)).join('\n');
+}
+
+/** Returns the series that differs from `tuned` only by not calling `tuneGC()`, if there is one. */
+function withoutTuneGC({ ours }: RowResult, { contender }: Series): Series | undefined {
+  if (!('store' in contender) || !contender.tunesGC) return undefined;
+  const label = labelOf({ ...contender, tunesGC: false });
+  return ours.find((series) => labelOf(series.contender) === label && series.samples.length > 0);
+}
+
+/** Follows a row with its results without `tuneGC()`, if those were measured. */
+function withUntunedRow(row: RowResult): RowResult[] {
+  const ours = comparedSeries(row)
+    .flatMap((tuned) => withoutTuneGC(row, tuned) ?? [])
+    .map((series) => ({ ...series, contender: { ...series.contender, isReference: false } }));
+  return ours.length === 0 ? [row] : [row, { ...row, name: `${row.name}, no \`tuneGC()\``, ours }];
 }
 
 const VERDICTS_CAPTION =
@@ -160,7 +174,7 @@ function formatVerdicts(rows: readonly RowResult[]): string {
     [lmdb, go],
     [node, go],
   ] as const;
-  const lines = rows.flatMap((row) => {
+  const lines = rows.flatMap(withUntunedRow).flatMap((row) => {
     const cells = pairs.map(([ours, other]) =>
       compare([row], /^(delay|snapshot|write|read|heap|service|recovery)\//, ours.store, other.name)
         .map(formatVerdict)
@@ -183,19 +197,28 @@ export function formatSummary(rows: readonly RowResult[]): string {
   return `${wrap(VERDICTS_CAPTION)}\n\n${formatVerdicts(rows)}\n\n${notes.map((line) => wrap(`- ${line}`)).join('\n')}`;
 }
 
-/** Compares each tuned contender with the same store at its defaults. */
+/** Compares each of a store's configurations with the next one, which lacks some of its settings. */
 export function formatTuningEffects(rows: readonly RowResult[]): string {
   const lines = rows.flatMap((row) =>
-    comparedSeries(row).flatMap((tuned) => {
-      const { name } = tuned.contender;
-      const plain = row.ours.find(
-        ({ contender }) => contender.isReference && contender.name === name,
-      );
-      if (plain === undefined || plain.samples.length === 0) return [];
+    row.ours.flatMap((tuned, at) => {
+      const plain = row.ours[at + 1];
+      if (!plain?.contender.isReference || plain.contender.name !== tuned.contender.name) return [];
+      const had = settingsOf(plain.contender).split(', ');
+      const added = settingsOf(tuned.contender)
+        .split(', ')
+        .filter((one) => !had.includes(one));
+      const addedMB = medianOf(tuned, 'memoryMB') - medianOf(plain, 'memoryMB');
+      const memory = Number.isNaN(addedMB) ? '' : String(Math.round(addedMB));
       return [
-        [row.name, name, settingsOf(tuned.contender), formatRatio(ratioOf(row, tuned, plain))],
+        [
+          row.name,
+          tuned.contender.name,
+          added.join(', '),
+          formatRatio(ratioOf(row, tuned, plain)),
+          memory,
+        ],
       ];
     }),
   );
-  return formatTable(['Workload', 'System', 'Settings', 'Ratio to the defaults'], lines);
+  return formatTable(['Workload', 'System', 'Added setting', 'Ratio', 'Added memory, MB'], lines);
 }
