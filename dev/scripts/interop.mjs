@@ -7,8 +7,8 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 
 const root = path.resolve(fileURLToPath(import.meta.url), '../../..');
-/** Raft peer, gossip peer, linearizability checker, store tool, API driver and command codec. */
-const PROGRAMS = ['peer', 'gossip', 'porcupine', 'stores', 'compare', 'codec'];
+/** The modules in dev/interop/go. Each one's main.go says what it is for. */
+const PROGRAMS = ['peer', 'gossip', 'porcupine', 'stores', 'compare', 'codec', 'leases'];
 
 /** Runs a command, and exits with its status if it fails. */
 function run(command, args, options = {}) {

@@ -175,7 +175,7 @@ class ConfigState extends State implements ConfigurationStore {
 }
 
 /** Adapts `state` to `DurableFSM`. Nothing is persisted, so restarts must not depend on it. */
-export function asDurable(state: State): DurableFSM {
+export function asDurable(state: FSM): DurableFSM {
   let stored: Position | null = null;
   let staged: Uint8Array = NO_BYTES;
   return {
