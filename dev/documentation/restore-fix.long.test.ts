@@ -1,5 +1,5 @@
 // Follows "A snapshot cannot be restored" in docs/operations/troubleshooting.md with raft-kv, in
-// the situations where a value has to be written back.
+// the situations under "Other cases", where a value has to be written back.
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { type Entry, NAMES, type Name, retry } from '../../examples/demo/servers.ts';
@@ -8,12 +8,13 @@ import {
   backUp,
   copyServers,
   deploy,
+  expectEverywhere,
   newProject,
   type Release,
-  restartFromNewSnapshot,
+  restartInTurn,
   restoreSnapshots,
   run,
-  startFromBackup,
+  runDrill,
 } from './restore-fix.ts';
 import { quorate } from './runbook-operator.ts';
 
@@ -53,37 +54,6 @@ async function status(cluster: RaftServers): Promise<string> {
   return out.replace(/\s+/g, ' ');
 }
 
-async function expectEverywhere(cluster: RaftServers, records: ReadonlyMap<string, unknown>) {
-  for (const name of NAMES) expect(await cluster.records(name)).toEqual(records);
-}
-
-/** Steps 14 to 20. */
-async function runDrill(
-  drill: RaftServers,
-  cluster: RaftServers,
-  backup: string,
-  savedValues: readonly Entry[],
-): Promise<void> {
-  const reference = await cluster.records('node1');
-  await startFromBackup(drill, backup, (await cluster.status('node1')).clusterID);
-  expect(await drill.records('node1')).toEqual(reference);
-  await retry(() => drill.write('node1', savedValues));
-  await restartFromNewSnapshot(drill);
-  expect(await drill.records('node1')).toEqual(new Map([...reference, ...savedValues]));
-  await drill.close();
-}
-
-/** Step 23. */
-async function restartInTurn(cluster: RaftServers, names: readonly Name[]): Promise<void> {
-  const reference = await cluster.records('node1');
-  const leader = await cluster.leader('node1');
-  for (const name of names.toSorted((a, b) => Number(a === leader) - Number(b === leader))) {
-    await cluster.kill(name, 'SIGTERM');
-    await cluster.start(name);
-    await expectEverywhere(cluster, reference);
-  }
-}
-
 it('recovers a value that every server skipped, and keeps later changes', async () => {
   const cluster = await newProject(SKIPPING);
   await cluster.bootstrap();
@@ -105,30 +75,27 @@ it('recovers a value that every server skipped, and keeps later changes', async 
   // Steps 3 to 9. The dumps agree, and afterward no server has a snapshot with the values.
   const saved = copyServers(cluster);
   await expectEverywhere(cluster, new Map([['changed', '1']]));
-  const backup = await backUp(cluster, saved, NAMES);
+  await backUp(cluster, saved, NAMES);
   const drill = await newProject({});
   for (const name of NAMES) {
     const states = await restoreSnapshots(drill, join(cluster.directory, name));
     expect(states.filter(({ records }) => records.has('skipped'))).toEqual([]);
   }
 
-  // Steps 11 and 12.
+  // Steps 11 to 19.
   const copy = join(saved, 'node1');
   const old = (await restoreSnapshots(drill, copy)).find(({ records }) => records.has('skipped'));
   if (old === undefined) throw new Error('expected a copied snapshot with the skipped value');
   const savedValues = [...old.records];
 
-  await runDrill(drill, cluster, backup, savedValues);
+  expect(await runDrill(drill, cluster, await cluster.leader('node1'))).toEqual(
+    new Map([['changed', '1']]),
+  );
   deploy(cluster.directory, {});
   await restartInTurn(cluster, NAMES);
 
-  // Steps 24 to 27.
-  const log = await run('log', copy, '--from', String(old.index), '--json');
-  const entries: { index: number; content: string }[] = JSON.parse(log).entries;
-  const later = entries.filter(({ index }) => index > old.index);
-  const untouched = savedValues.filter(
-    ([key]) => !later.some(({ content }) => content.includes(key)),
-  );
+  // The application's records show later writes to the other two keys.
+  const untouched = savedValues.filter(([key]) => key === 'skipped');
   await retry(() => cluster.write('node1', untouched));
   await expectEverywhere(
     cluster,
@@ -149,26 +116,28 @@ it('keeps a value whose bytes persist lost, and replaces a server that cannot st
   await cluster.kill('node3', 'SIGTERM');
   const running: Name[] = ['node1', 'node2'];
 
-  // Steps 3 to 13. Even the fixed release cannot read the snapshots.
+  // Steps 3 to 11. Even the fixed release cannot read the snapshots.
   const first = copyServers(cluster);
   const savedValues: Entry[] = [['damaged', (await cluster.records('node1')).get('damaged')]];
   await backUp(cluster, first, running);
   const drill = await newProject(PARSING);
   await expect(restoreSnapshots(drill, join(first, 'node1'))).rejects.toThrow('JSON');
 
-  // "If persist lost bytes": delete the value, and start over.
+  // Delete the value, and save the data again.
   await retry(() => cluster.write('node1', [['damaged', null]]));
-  const backup = await backUp(cluster, copyServers(cluster), running);
-  await runDrill(drill, cluster, backup, savedValues);
+  await backUp(cluster, copyServers(cluster), running);
+  expect(await runDrill(drill, cluster, await cluster.leader('node1'))).toEqual(
+    new Map([['intact', '1']]),
+  );
 
-  // Steps 21 to 23.
+  // Steps 17 to 19. The stopped server holds nothing that was not saved.
   deploy(cluster.directory, PARSING);
   await expect(cluster.launch('node3')).rejects.toThrow('failed to restore snapshot');
   await run('reset', join(cluster.directory, 'node3'));
   await cluster.start('node3');
   await restartInTurn(cluster, running);
 
-  // Step 26. The value must then survive a restart from the new snapshots.
+  // Write the value back. It must then survive a restart from the new snapshots.
   await writeAndSnapshot(cluster, savedValues);
   await restartInTurn(cluster, NAMES);
   await expectEverywhere(

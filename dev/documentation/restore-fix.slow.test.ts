@@ -1,5 +1,6 @@
 // Follows "A snapshot cannot be restored" in docs/operations/troubleshooting.md with raft-kv.
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { expect, it } from 'vitest';
 import { NAMES, type Name, retry } from '../../examples/demo/servers.ts';
 import type { RaftServers } from '../../examples/raft-kv/demo-servers.ts';
@@ -7,12 +8,12 @@ import {
   backUp,
   copyServers,
   deploy,
+  expectEverywhere,
   newProject,
-  restartFromNewSnapshot,
+  restartInTurn,
   restoreSnapshots,
   run,
-  startFromBackup,
-  startFromCopy,
+  runDrill,
 } from './restore-fix.ts';
 import { quorate } from './runbook-operator.ts';
 
@@ -52,33 +53,35 @@ it('rejects a fix that skips data, and deploys a good one without losing a write
   const copy = join(saved, 'node3');
   const running: Name[] = ['node1', 'node2'];
   for (const name of running) expect(await cluster.records(name)).toEqual(RECORDS);
-  const backup = await backUp(cluster, saved, running);
-  const leader = await cluster.leader('node1');
-  const { clusterID } = await cluster.status(leader);
+  await backUp(cluster, saved, running);
 
-  // Steps 10 to 20. Each of the three checks catches the bad fix on its own.
+  // Steps 10 to 15. Each of the two checks catches the bad fix on its own.
   for (const fix of ['skipping', 'good'] as const) {
-    for (const hasBackup of [true, false]) {
-      const drill = await newProject(RELEASES[fix]);
-      const states = await restoreSnapshots(drill, copy);
-      expect(states.every(({ isReproduced }) => isReproduced)).toBe(fix === 'good');
-      await (hasBackup ? startFromBackup(drill, backup, clusterID) : startFromCopy(drill, copy));
-      expect((await drill.records('node1')).has('rejected')).toBe(fix === 'good');
-      if (fix === 'good') {
-        await restartFromNewSnapshot(drill);
-        expect(await drill.records('node1')).toEqual(RECORDS);
-      }
-      await drill.close();
-    }
+    const drill = await newProject(RELEASES[fix]);
+    const states = await restoreSnapshots(drill, copy);
+    expect(states.every(({ isReproduced }) => isReproduced)).toBe(fix === 'good');
+    const dump = await runDrill(drill, cluster, await cluster.leader('node1'));
+    expect(isDeepStrictEqual(dump, RECORDS)).toBe(fix === 'good');
   }
 
-  // Steps 21 to 23.
+  // Steps 17 to 19.
   deploy(cluster.directory, RELEASES.good);
-  for (const name of ['node3' as const, ...running.filter((one) => one !== leader), leader]) {
-    await cluster.kill(name, 'SIGTERM');
-    await cluster.start(name);
-    for (const server of NAMES) expect(await cluster.records(server)).toEqual(RECORDS);
-  }
+  await cluster.start('node3');
+  await expectEverywhere(cluster, RECORDS);
+  await restartInTurn(cluster, running);
   const status = async () => (await quorate(['status', cluster.address('node1')])).out;
   await expect.poll(status).toContain('HEALTHY');
+});
+
+it('deploys a fix to a cluster in which no server can start', async () => {
+  const cluster = await newProject(RELEASES.broken);
+  await cluster.bootstrap();
+  for (const key of ['rejected', 'first', 'last']) await writeAndSnapshot(cluster, key);
+  for (const name of NAMES) await cluster.kill(name, 'SIGKILL');
+
+  copyServers(cluster);
+  expect(await runDrill(await newProject(RELEASES.good), cluster, 'node1')).toEqual(RECORDS);
+  deploy(cluster.directory, RELEASES.good);
+  await Promise.all(NAMES.map((name) => cluster.start(name)));
+  await expectEverywhere(cluster, RECORDS);
 });

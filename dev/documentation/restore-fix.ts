@@ -60,27 +60,23 @@ export async function run(...args: string[]): Promise<string> {
   return out;
 }
 
+function copyDirectory(from: string, to: string): void {
+  // `cpSync` refuses to copy a running server's socket.
+  cpSync(from, to, { recursive: true, filter: (path) => !statSync(path).isSocket() });
+}
+
 /** Step 4: copies every data directory into a new directory, and returns its path. */
 export function copyServers(cluster: RaftServers): string {
   const saved = mkdtempSync(join(cluster.directory, 'incident-'));
-  // `cpSync` refuses to copy a running server's socket.
-  const filter = (path: string) => !statSync(path).isSocket();
-  for (const name of NAMES) {
-    cpSync(join(cluster.directory, name), join(saved, name), { recursive: true, filter });
-  }
+  for (const name of NAMES) copyDirectory(join(cluster.directory, name), join(saved, name));
   return saved;
 }
 
-/** Steps 8 and 9. Returns the path of the backup. */
-export async function backUp(
-  cluster: RaftServers,
-  saved: string,
-  running: readonly Name[],
-): Promise<string> {
-  const backup = join(saved, 'backup.tar.gz');
-  await run('backup', cluster.address(await cluster.leader('node1')), backup);
-  for (const name of running) await run('snapshot', cluster.address(name), '--yes');
-  return backup;
+/** Steps 8 and 9. */
+export async function backUp(cluster: RaftServers, saved: string, dumped: readonly Name[]) {
+  const leader = await cluster.leader('node1');
+  await run('backup', cluster.address(leader), join(saved, 'backup.tar.gz'));
+  for (const name of dumped) await run('snapshot', cluster.address(name), '--yes');
 }
 
 /** Step 11: restores each snapshot in a data directory with the drill's code, newest first. */
@@ -102,28 +98,28 @@ export async function restoreSnapshots(drill: RaftServers, directory: string) {
   return states;
 }
 
-/** Step 14 with a backup. */
-export async function startFromBackup(drill: RaftServers, backup: string, clusterID: string) {
-  await drill.bootstrap();
-  for (const name of NAMES) await drill.ready(name);
-  const flags = ['--yes', '--skip-save', '--from-cluster', clusterID];
-  await run('restore', backup, drill.address('node1'), ...flags);
+/** Steps 12 to 14. Returns the drill's dump. */
+export async function runDrill(drill: RaftServers, cluster: RaftServers, source: Name) {
+  const directory = join(drill.directory, 'node1');
+  copyDirectory(join(cluster.directory, source), directory);
+  await run('recover', directory, '--copy');
+  await drill.start('node1');
+  const dump = await drill.records('node1');
+  await drill.close();
+  return dump;
 }
 
-/** Step 14 without a backup. */
-export async function startFromCopy(drill: RaftServers, copy: string): Promise<void> {
-  cpSync(copy, join(drill.directory, 'node1'), { recursive: true });
-  await run('recover', join(drill.directory, 'node1'), '--copy');
-  await drill.start('node1');
+export async function expectEverywhere(cluster: RaftServers, dump: ReadonlyMap<string, unknown>) {
+  for (const name of NAMES) expect(await cluster.records(name)).toEqual(dump);
 }
 
-/** Steps 17 to 20. */
-export async function restartFromNewSnapshot(drill: RaftServers): Promise<void> {
-  await run('snapshot', drill.address('node1'), '--yes');
-  expect((await quorate(['status', drill.address('node1')])).out).not.toContain('snapshot ');
-  await drill.kill('node1', 'SIGTERM');
-  const snapshots = join(drill.directory, 'node1', 'snapshots');
-  const [, ...older] = await listSnapshots(snapshots);
-  for (const { id } of older) rmSync(join(snapshots, id), { recursive: true });
-  await drill.start('node1');
+/** Step 19. */
+export async function restartInTurn(cluster: RaftServers, names: readonly Name[]): Promise<void> {
+  const reference = await cluster.records('node1');
+  const leader = await cluster.leader('node1');
+  for (const name of names.toSorted((a, b) => Number(a === leader) - Number(b === leader))) {
+    await cluster.kill(name, 'SIGTERM');
+    await cluster.start(name);
+    await expectEverywhere(cluster, reference);
+  }
 }
