@@ -5,8 +5,10 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { create } from '@bufbuild/protobuf';
+import { create, fromJson, type JsonObject, toBinary } from '@bufbuild/protobuf';
+import { StructSchema } from '@bufbuild/protobuf/wkt';
 import { afterAll, expect, it } from 'vitest';
+import { startWithLeader } from '../fixtures/behavior.ts';
 import { ItemSchema } from '../fixtures/protobuf/item_pb.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { ROOT } from '../root.ts';
@@ -93,4 +95,22 @@ it('does not write a command that Go would reject or misread', () => {
   for (const flags of [-1n, 2n ** 64n]) {
     expect(() => encodeItem(create(ItemSchema, { flags }))).toThrow('invalid uint64');
   }
+});
+
+it('rejects a command that is nested too deeply, before it enters the log', async () => {
+  const withStruct = code.replace(
+    /import { ItemSchema } from .*/,
+    "import { StructSchema as ItemSchema } from '@bufbuild/protobuf/wkt';",
+  );
+  await writeFile(join(directory, 'struct-store.mjs'), withStruct);
+  const fsm = new (await import(join(directory, 'struct-store.mjs'))).ProtobufStore();
+  const { nodes, time, raft } = await startWithLeader(1, { fsm });
+  const nested = (levels: number): JsonObject => ({ a: levels === 1 ? 1 : nested(levels - 1) });
+  const apply = (levels: number) => {
+    const struct = fromJson(StructSchema, nested(levels), { recursionLimit: 1000 });
+    return time.error(raft.apply(toBinary(StructSchema, struct)));
+  };
+  expect(await apply(51)).toMatchObject({ code: 'ERR_INVALID_COMMAND' });
+  expect(await apply(49)).toBeNull();
+  await nodes.close();
 });
