@@ -7,7 +7,7 @@ source "$(dirname "$0")/environment.sh"
 
 NODE_IP=10.244.0.1
 POD_CIDR=10.244.0.0/24
-VOLUME_COUNT=20
+VOLUME_COUNT=30
 
 # Makes the host's cgroups and sysctls read-only. /proc/sys/net belongs to the network namespace.
 protect_kernel_settings() {

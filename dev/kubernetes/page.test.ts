@@ -44,7 +44,7 @@ function inline(title: string, start: string, pod = ''): string {
 }
 
 /** What the operator's shell has defined so far. */
-let definitions = block('Set up');
+let definitions = `${inline('Set up', 'source')}\n`;
 
 async function run(...lines: string[]): Promise<string> {
   const args = ['-c', [definitions, ...lines].join('\n')];
@@ -81,11 +81,9 @@ const status = async (): Promise<Diagnosis> => JSON.parse(await run('status --js
 const confirmed = (text: string) => text.replace('exec -it', 'exec').replace('$TLS', '$TLS --yes');
 
 const stopSurvivor = (pod: string) => run(`SURVIVOR=${pod}`, block('Recover from', 0));
-const recover = (pod: string) =>
-  run(`SURVIVOR=${pod}`, block('Recover from', 1), confirmed(block('Recover from', 2)));
-const resume = () => run(block('Recover from', 3));
-
-const giveUpVolume = (pod: string) => run(block('Give up').replaceAll('POD', pod));
+const recover = (pod: string) => run(`SURVIVOR=${pod}`, confirmed(block('Recover from', 1)));
+const resume = () => run(block('Recover from', 2));
+const giveUpVolume = (pod: string) => run(inline('Give up', 'abandon', pod));
 
 /** Returns a shell expression for the PID of a pod's server, in the node's PID namespace. */
 const serverPID = (pod: string) => `$(pgrep -f '^node .*--name=${pod} ')`;
@@ -196,8 +194,10 @@ it('stops restarting at a broken pod, and refuses steps that would cost the quor
   );
   expect(await podUIDs()).toEqual(uids);
   expect(uids.slice(1)).toEqual(others);
+  // A second pod picks up the broken manifest, as after an eviction.
+  await run('kubectl delete pod kv-1 && kubectl wait pod/kv-1 --for create');
   edit(/--broken=/, '--bind=');
-  await run(inline('Roll back', APPLY), inline('Roll back', 'kubectl delete', 'kv-0'));
+  await run(inline('Roll back', APPLY), inline('Roll back', 'kubectl delete', 'kv-0 kv-1'));
 });
 
 it('stops at a pod that keeps crashing, but not at the crashes of a deleted pod', async () => {
@@ -309,24 +309,49 @@ it('refuses to recover while the other volumes are in use or could return', asyn
   await expect(recover('kv-0')).rejects.toThrow(unreachable);
 
   await resume();
+  await run('healthy');
   const uids = await podUIDs();
   await resume();
   expect(await podUIDs()).toEqual(uids);
   expect(await status()).toMatchObject({ clusterID });
 });
 
-it('recovers from the loss of two volumes', async () => {
+/** Loses a majority of the volumes, one of them along with its PersistentVolume, and recovers. */
+async function recoverFromMajorityLoss(): Promise<void> {
   const { clusterID, leader } = await status();
+  const pods = await get('pods -l app=kv', '.metadata.name');
   // Only the leader is certain to have every acknowledged write.
-  const survivor = PODS.find((pod) => leader.startsWith(pod)) ?? '';
-  const lost = PODS.filter((pod) => pod !== survivor);
+  const survivor = pods.find((pod) => leader.startsWith(pod)) ?? '';
+  const intact = pods.filter((pod) => pod !== survivor);
+  const lost = intact.splice(0, Math.ceil(pods.length / 2));
+  const volume = await run(`kubectl get pvc/data-${lost[0]} -o 'jsonpath={.spec.volumeName}'`);
+  await run(
+    `kubectl delete pv/${volume} --wait=false`,
+    `kubectl patch pv/${volume} -p '{"metadata": {"finalizers": null}}'`,
+    `kubectl wait pv/${volume} --for delete`,
+  );
   await Promise.all(lost.map(giveUpVolume));
   for (const pod of lost) await waitFor(pod, () => run(`kubectl logs ${pod} | grep listening`));
   await stopSurvivor(survivor);
   // The page says to repeat this step until cluster DNS has the new addresses.
   console.log(await waitFor('the recovery', () => recover(survivor)));
   await resume();
+  await run(`kubectl wait pod/${survivor} --for create`);
+  await run(`SURVIVOR=${survivor}`, inline('Recover from', 'kubectl wait'));
+  for (const pod of intact) await run(inline('Recover from', 'abandon', pod));
+  await run(inline('Recover from', 'healthy'));
   expect((await status()).clusterID).not.toBe(clusterID);
+}
+
+it('recovers from the loss of two volumes', recoverFromMajorityLoss);
+
+it('recovers from the loss of three volumes out of five', async () => {
+  setSize(5);
+  await run(inline('Grow', 'healthy'));
+  await recoverFromMajorityLoss();
+  await run(block('Shrink'));
+  setSize(3);
+  await run(APPLY);
 });
 
 /** Takes a backup, stops the clients, runs `damage`, and restores the backup. */
