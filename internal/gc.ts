@@ -45,13 +45,16 @@ let bytesUntilMeasurement = 0;
 export let filler: readonly unknown[] = [];
 
 /**
- * Tunes V8's garbage collector for a process with a large heap, such as millions of live objects.
- * With a small heap, benchmarks show no clear gain. Call it once at startup, on the thread that
- * runs Raft. Repeated calls are harmless.
+ * Trades memory for fewer garbage collections. Call it once at startup, on the thread that runs
+ * Raft. Repeated calls are harmless.
+ *
+ * It helps most with a large heap, such as millions of live objects. With a small heap and hundreds
+ * of writes in flight, it raised throughput by up to half on Node.js 24, depending on the machine,
+ * and by little on Node.js 26. It cost each server up to about 200 MB there.
  *
  * By default, V8 collects the entire heap whenever a few tens of megabytes of buffers accumulate.
- * With a large heap, that limits throughput for commands above 1 KiB, and the pauses can trigger
- * leader elections. This function raises the threshold in two ways:
+ * That limits throughput under heavy load, and with a large heap, the pauses can trigger leader
+ * elections. This function raises the threshold in two ways:
  *
  * - It sets V8's `--external-memory-accounted-in-global-limit` flag, which scales the threshold
  *   with the memory in use.
