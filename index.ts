@@ -5,8 +5,8 @@
  * in a replicated log, and every server applies the committed commands in that order. The cluster
  * stays available as long as a majority of its voters can communicate.
  *
- * This module is the low-level API. You assemble a node with {@link newRaft}, bootstrap the
- * cluster, and route writes to the leader. `quorate/replica` does those things for you.
+ * You assemble a node with {@link newRaft}, bootstrap the cluster, and route writes to the leader.
+ * The experimental `quorate/replica` does those things for you.
  *
  * A node needs a {@link Config}, your state machine ({@link FSM}), a {@link LogStore}, a
  * {@link StableStore}, a {@link SnapshotStore} and a {@link Transport}:

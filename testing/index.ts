@@ -18,7 +18,7 @@
  * const conf = { ...inmemConfig(), clock: newVirtualClock(), random: seededRandom(1) };
  * await using cluster = await makeCluster(3, conf);
  * const leader = await cluster.leader();
- * cluster.disconnect(leader.leader());
+ * cluster.disconnect(leader.leaderWithID().address);
  * const next = await cluster.leader();
  * await next.apply(new TextEncoder().encode('hello'), 1000);
  * cluster.fullyConnect();
