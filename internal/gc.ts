@@ -49,8 +49,8 @@ export let filler: readonly unknown[] = [];
  * Raft. Repeated calls are harmless.
  *
  * It helps most with a large heap, such as millions of live objects. With a small heap and hundreds
- * of writes in flight, it raised throughput by up to half on Node.js 24, depending on the machine,
- * and by little on Node.js 26. It cost each server up to about 200 MB there.
+ * of writes in flight, it gave up to 1.6 times the throughput on Node.js 24, depending on the
+ * machine, and cost each server up to about 200 MB. It gained less on Node.js 26.
  *
  * By default, V8 collects the entire heap whenever a few tens of megabytes of buffers accumulate.
  * That limits throughput under heavy load, and with a large heap, the pauses can trigger leader

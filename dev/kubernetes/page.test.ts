@@ -40,7 +40,7 @@ function block(title: string, index = 0, page = 'kubernetes'): string {
 function inline(title: string, start: string, pod = ''): string {
   const found = new RegExp(`\`(${start}[^\`]*)\``).exec(section(title))?.[1];
   if (found === undefined) throw new Error(`"${title}" has no command "${start}"`);
-  return found.replaceAll('POD', pod);
+  return found.replaceAll(/POD(\.\.\.)?/g, pod);
 }
 
 /** What the operator's shell has defined so far. */
@@ -336,8 +336,7 @@ async function recoverFromMajorityLoss(): Promise<void> {
   // The page says to repeat this step until cluster DNS has the new addresses.
   console.log(await waitFor('the recovery', () => recover(survivor)));
   await resume();
-  await run(`kubectl wait pod/${survivor} --for create`);
-  await run(`SURVIVOR=${survivor}`, inline('Recover from', 'kubectl wait'));
+  await waitFor(survivor, () => run(`kubectl wait pod/${survivor} --for condition=Ready`));
   for (const pod of intact) await run(inline('Recover from', 'abandon', pod));
   await run(inline('Recover from', 'healthy'));
   expect((await status()).clusterID).not.toBe(clusterID);

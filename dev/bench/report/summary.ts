@@ -203,6 +203,7 @@ export function formatTuningEffects(rows: readonly RowResult[]): string {
     row.ours.flatMap((tuned, at) => {
       const plain = row.ours[at + 1];
       if (!plain?.contender.isReference || plain.contender.name !== tuned.contender.name) return [];
+      if (plain.samples.length === 0 || tuned.samples.length === 0) return [];
       const had = settingsOf(plain.contender).split(', ');
       const added = settingsOf(tuned.contender)
         .split(', ')

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../fixtures/real-world.ts';
 import { asDurable } from '../../processes/peer/state.ts';
@@ -60,6 +61,13 @@ class ForgetsDeletedKeys extends Port {
   }
 }
 
+/** The timer would hide this fault, if it ran before the comparison. */
+class DropsDataOfExpiredLeases extends Port {
+  override run(command: Command): string {
+    return super.run(command.Key === 'expired' ? { ...command, Data: '' } : command);
+  }
+}
+
 class SweepsInSeconds extends Port {
   override timerCommand(): string {
     return JSON.stringify({ Op: 'sweep', TimeMs: Math.floor(Date.now() / 1000) });
@@ -76,16 +84,21 @@ it('passes a correct port', () => rehearse(Port));
 
 it('passes a correct DurableFSM', () => rehearse(Port, asDurable));
 
+const DIFFERENT = 'Expected values to be strictly deep-equal';
+
 it.each([
-  [SweepsByItsOwnClock, '1'],
-  [OmitsSnapshotField, '7'],
-  [RequiresOmittedField, '9'],
-  [WritesBigintsAsStrings, '9'],
-  [SweepsInSeconds, '10'],
-  [ForgetsDeletedKeys, '11/9'],
-  [StoresBigintsAsStrings, '12/6'],
-  [RejectsNullList, '13/4'],
-  [WritesEmptyMapAsList, '13/6'],
-])('stops the port %o at step %s', async (port, step) => {
-  await expect(rehearse(port)).rejects.toHaveProperty('message', step);
+  [SweepsByItsOwnClock, '1', 'different states'],
+  [OmitsSnapshotField, '7', 'swept 0'],
+  [RequiresOmittedField, '9', 'no Data'],
+  [WritesBigintsAsStrings, '9', DIFFERENT],
+  [DropsDataOfExpiredLeases, '9', DIFFERENT],
+  [ForgetsDeletedKeys, '11/9', DIFFERENT],
+  [SweepsInSeconds, '11/10', '10 digits'],
+  [StoresBigintsAsStrings, '12/6', 'failed to restore snapshot'],
+  [RejectsNullList, '13/4', 'Ended is not iterable'],
+  [WritesEmptyMapAsList, '13/6', 'failed to restore snapshot'],
+])('stops the port %o at step %s', async (port, step, cause) => {
+  const error = await rehearse(port).catch((thrown: unknown) => thrown);
+  expect(error).toHaveProperty('message', step);
+  expect(inspect(error, { depth: 5 })).toContain(cause);
 });

@@ -24,6 +24,9 @@ const CREATES = [
 const CHANGES = [put('changed', ',"Data":"BA==","ExpiresMs":9000000000001')];
 const DELETES = ['deleted', 'missing'].map((Key) => JSON.stringify({ Op: 'delete', Key }));
 
+const requestsOf = (bodies: readonly string[]) =>
+  bodies.map((body): Call => ({ op: 'request', body }));
+
 /** The leaders' timers run at different times, which must still have the same unit. */
 const maskTime = (dump: unknown) =>
   String(dump).replace(/(?<=^swept )\d+/, (time) => `${time.length} digits`);
@@ -85,7 +88,7 @@ export class Rehearsal {
     const server = await this.#startGo(directory);
     await server.call({ op: 'bootstrap' });
     for (const body of requests) await server.call({ op: 'request', body });
-    if (requests.length > 0) await server.call({ op: 'runTimer' });
+    await server.call({ op: requests.length > 0 ? 'runTimer' : 'barrier' });
     await server.call({ op: 'snapshot' });
     return directory;
   }
@@ -99,9 +102,10 @@ export class Rehearsal {
       await assertSameDumps(leaders);
     });
     const clusters = await this.#checkSnapshots(leaders);
-    await checkRequests(clusters, CREATES);
-    await step(11, () => checkRequests(clusters, CHANGES));
-    await step(11, () => checkRequests(clusters, DELETES));
+    await checkCalls(clusters, requestsOf(CREATES));
+    await step(11, () => checkCalls(clusters, requestsOf(CHANGES)));
+    await step(11, () => checkCalls(clusters, requestsOf(DELETES)));
+    await step(11, () => checkCalls(clusters, [{ op: 'runTimer' }]));
     await step(12, () => this.#checkSnapshots(leaders));
   }
 
@@ -161,14 +165,13 @@ async function addNonvoter({ leader, nonvoter }: Cluster): Promise<void> {
 }
 
 /** Steps 8 to 10. */
-async function checkRequests(clusters: readonly Cluster[], requests: readonly string[]) {
+async function checkCalls(clusters: readonly Cluster[], calls: readonly Call[]) {
   const leaders = clusters.map(({ leader }) => leader);
   await step(8, async () => {
-    for (const body of requests) {
-      const [one, other] = await callAll(leaders, { op: 'request', body });
+    for (const call of calls) {
+      const [one, other] = await callAll(leaders, call);
       deepStrictEqual(one, other);
     }
-    await callAll(leaders, { op: 'runTimer' });
   });
   for (const { leader, nonvoter } of clusters) {
     await step(9, async () => {

@@ -14,7 +14,7 @@ const GO_SERVICE = 'dev/interop/go/bin/leases';
 const FAST = { heartbeatTimeout: 50, electionTimeout: 50, leaderLeaseTimeout: 50 };
 
 export type Call =
-  | { readonly op: 'bootstrap' | 'snapshot' | 'runTimer' | 'lastCommand' | 'dump' }
+  | { readonly op: 'bootstrap' | 'barrier' | 'snapshot' | 'runTimer' | 'lastCommand' | 'dump' }
   /** `path` has a `snapshots` directory with one snapshot. */
   | { readonly op: 'restore'; readonly path: string }
   | { readonly op: 'addNonvoter'; readonly address: string }
@@ -88,7 +88,8 @@ export async function startPort(
     switch (call.op) {
       case 'bootstrap':
         await raft.bootstrapCluster({ servers: [{ id: address, address }] });
-        await raft.leaderCh().receive();
+        return raft.leaderCh().receive();
+      case 'barrier':
         return raft.barrier();
       case 'restore':
         return restore(raft, call.path);

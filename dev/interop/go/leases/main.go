@@ -37,6 +37,8 @@ func (s *server) run(c call) (any, error) {
 			return nil, err
 		}
 		<-s.raft.LeaderCh()
+		return nil, nil
+	case "barrier":
 		return nil, s.raft.Barrier(0).Error()
 	case "restore":
 		store := must(raft.NewFileSnapshotStore(c.Path, 1, io.Discard))
