@@ -82,7 +82,9 @@ start_components() {
 
   start kube-controller-manager --kubeconfig kubeconfig --leader-elect=false \
     --root-ca-file crt --flex-volume-plugin-dir lib/plugins
-  start kube-scheduler --kubeconfig kubeconfig --leader-elect=false
+  # A pod is unschedulable until its claim is bound. By default, a missed event costs five minutes.
+  start kube-scheduler --kubeconfig kubeconfig --leader-elect=false \
+    --pod-max-in-unschedulable-pods-duration 10s
   start kubelet --kubeconfig kubeconfig --config kubelet.yaml --node-ip "$NODE_IP"
   start kube-proxy --kubeconfig kubeconfig --cluster-cidr "$POD_CIDR" \
     --conntrack-max-per-core 0 --oom-score-adj 0

@@ -134,7 +134,10 @@ let services: string[] = [];
 const writers = new Writers({ count: 2, pauseMs: 20, servers: () => services, write });
 
 afterEach(async ({ task }) => {
-  if (task.result?.state === 'fail') return console.log(await run('kubectl get pods; status; :'));
+  if (task.result?.state === 'fail')
+    return console.log(
+      await run('kubectl get pods,pvc; kubectl events --types Warning; status; :'),
+    );
   await writers.waitForProgress(50);
   for (const host of await get('pods -l app=kv', '.status.podIP')) {
     await writers.compare(host, () => waitFor(`the keys at ${host}`, () => keysAt(host)));
