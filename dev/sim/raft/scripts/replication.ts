@@ -117,7 +117,7 @@ export function divergeLogs(cluster: SupervisedCluster, random: Random): void {
 export function leaveGapInLog(cluster: SupervisedCluster, random: Random): void {
   const { network, profile, scheduler } = cluster.world;
   const reinsertEntries = (node: SimNode, old: DiskImage): void => {
-    const { firstIndex, lastIndex, snapshotIndex } = node.disk.durable;
+    const { firstIndex, lastIndex, snapshotIndex } = node.disk.visible;
     if (firstIndex <= old.lastIndex + 1 || lastIndex <= snapshotIndex) {
       if (scheduler.nowMs < 2600) cluster.later(5, () => reinsertEntries(node, old));
       return;
