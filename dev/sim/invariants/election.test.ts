@@ -5,6 +5,7 @@ import {
   AppendEntriesRequest,
   RequestPreVoteRequest,
   RequestPreVoteResponse,
+  RequestVoteResponse,
 } from '../../../raft/ports/messages.ts';
 import { RaftState } from '../../../raft/state.ts';
 import { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
@@ -28,6 +29,17 @@ import {
 
 const preVoteRequest = (term: number, id: string) =>
   new RequestPreVoteRequest({ term, rpcHeader: header(id) });
+
+/** `b` hears from its leader `a`, refuses `candidate` its vote in `term`, and soon votes for `c`. */
+function voteAfterRefusing(fixture: CheckerFixture, candidate: string, term: number): void {
+  fixture.elect(0);
+  fixture.acknowledge('b', 1);
+  fixture.keys('b', { CurrentTerm: term });
+  const refusal = new RequestVoteResponse({ term, granted: false });
+  fixture.checker.replySent('sim:b', `sim:${candidate}`, voteRequest(term, candidate, 0), refusal);
+  fixture.nowMs = 40;
+  fixture.vote('b', 3, 'c');
+}
 
 /** `c` is removed at index 3, emptied, and receives the log up to `lastIndex` again. */
 function rejoinEmpty(fixture: CheckerFixture, lastIndex: number): void {
@@ -310,6 +322,24 @@ const scenarios: Scenarios = {
       fixture.nowMs = 25;
       fixture.vote('b', 2, 'c');
     }),
+
+  'accepts an early vote after the leader campaigns again and is refused': passes((fixture) => {
+    voteAfterRefusing(fixture, 'a', 2);
+  }),
+
+  'rejects an early vote after refusing another candidate': breaks(
+    'leader-stickiness',
+    (fixture) => {
+      voteAfterRefusing(fixture, 'c', 2);
+    },
+  ),
+
+  "rejects an early vote after refusing the leader's delayed request": breaks(
+    'leader-stickiness',
+    (fixture) => {
+      voteAfterRefusing(fixture, 'a', 1);
+    },
+  ),
 
   'accepts a vote after one heartbeat timeout, despite rounding': passes((fixture) => {
     fixture.elect(0);

@@ -66,12 +66,14 @@ export const leaderStickiness: Invariant = {
         // A leadership transfer invalidates the last leader contact.
         if (isVote && request.leadershipTransfer) heard.delete(id);
         const last = heard.get(id);
-        if (!('granted' in reply) || !reply.granted || last === undefined) return;
+        if (!('granted' in reply) || last === undefined) return;
         if (bytesEqual(last.leader, rpcHeader.id)) {
-          // A leader that requests votes has stepped down. A pre-vote changes nothing.
-          if (isVote) heard.delete(id);
+          // A leader that requests votes has stepped down. In a later term, that holds even if it
+          // is refused the vote. A pre-vote changes nothing.
+          if (isVote && (reply.granted || request.term > last.term)) heard.delete(id);
           return;
         }
+        if (!reply.granted) return;
         if (last.refusedMs >= 0 && facts.nowMs - last.sentMs >= SILENCE_MS) return;
         const agoMs = facts.nowMs - last.sentMs;
         if (agoMs >= profile.heartbeatTimeoutMs - ROUNDING_MS) return;
