@@ -164,6 +164,13 @@ const scenarios: Scenarios = {
     },
   ),
 
+  'accepts a pre-vote after a foreign leader updated the last contact': passes((fixture) => {
+    fixture.step('b');
+    Object.assign(fixture.reported.get('b') ?? {}, { lastContactMs: 500, leader: 'far:stranger' });
+    const response = new RequestPreVoteResponse({});
+    fixture.checker.replySent('sim:b', 'sim:a', preVoteRequest(2, 'a'), response);
+  }),
+
   'accepts a rounding difference in the last contact during a pre-vote': passes((fixture) => {
     fixture.step('b', { lastContactMs: 499.1 });
     Object.assign(fixture.reported.get('b') ?? {}, { lastContactMs: 500.9 });

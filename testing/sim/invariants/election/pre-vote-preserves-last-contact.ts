@@ -40,7 +40,10 @@ export const preVotePreservesLastContact: Invariant = {
         const heardBeforeMs = heardAtMs.get(id);
         if (raft === null || heardBeforeMs === undefined || leading.has(id)) return;
         const heardMs = node.lastContactMs ?? 0;
-        if (kind !== 'RequestPreVoteResponse') heardAtMs.set(id, heardMs);
+        // The checker sees no replies to a foreign leader, whose request may share this event.
+        const leader = raft.leader();
+        const hasForeignLeader = leader !== '' && facts.nodes.every((n) => n.address !== leader);
+        if (kind !== 'RequestPreVoteResponse' || hasForeignLeader) heardAtMs.set(id, heardMs);
         // An older timestamp comes from a leader's request that received no reply.
         else if (heardMs > heardBeforeMs + ROUNDING_MS && heardMs > facts.nowMs - ROUNDING_MS) {
           violated(`${id} counted a pre-vote at ${heardMs.toFixed(1)} ms as leader contact`);
