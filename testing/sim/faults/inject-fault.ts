@@ -309,10 +309,10 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
 
   /**
    * The FSM rejects other servers' snapshots, as an older version would. It can do so only while
-   * the sink is open, which requires a readable sink.
+   * the sink is open, which requires a readable sink. A starting node reads only its own snapshots.
    */
-  'unreadable-snapshots': ({ node: { fsm, profile }, durationMs, later }) => {
-    if (fsm === null || !profile.readableSinks) return;
+  'unreadable-snapshots': ({ node: { fsm, raft, profile }, durationMs, later }) => {
+    if (fsm === null || raft === null || !profile.readableSinks) return;
     fsm.rejectsForeignSnapshots = true;
     later(durationMs, () => {
       fsm.rejectsForeignSnapshots = false;
