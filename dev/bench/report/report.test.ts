@@ -53,9 +53,19 @@ describe('a published run', () => {
     for (const text of [formatSummary(rows), renderChart(resultsOf(rows))]) {
       expect(verdict.exec(text)?.[0] ?? null).toBe(expected);
     }
-    const [wins, losses] = unwrap(formatReadmeSummary(rows)).split(/Go wins|The WAL/);
+    const [wins, losses] = unwrap(formatReadmeSummary(rows)).split(/Go wins|Go has|The WAL/);
     expect(wins?.includes('×')).toBe(expected === 'quorate by 2');
     expect(losses?.includes('×')).toBe(expected === 'Go by 2');
+  });
+
+  it.each([
+    [[40, 50, 100], true],
+    [[40, 50, 90], false],
+    [[99, 99, 99], false],
+    [[100, 200, 300], false],
+  ])('mentions a worse median with %j in the README only if the rounds overlap', (values, is) => {
+    const text = unwrap(formatReadmeSummary(runWith('write/1', values)));
+    expect(text.includes('overlapping rounds, on a single writer on loopback (2×)')).toBe(is);
   });
 
   it('compares each store only with its counterpart', () => {

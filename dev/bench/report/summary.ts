@@ -17,6 +17,7 @@ import {
   type Field,
   fastestBaseline,
   isComparable,
+  isUnclearLoss,
   medianOf,
   type RowResult,
   ratioOf,
@@ -42,6 +43,7 @@ const PLAIN_NAMES = new Map([
 ]);
 /** The README names quorate's wins only in the chart's rows, but all of Go's. */
 const HEADLINE_ROWS = /^(delay\/lan-1|snapshot\/degraded|write\/(1|1024)|recovery\/kill)$/;
+const PUBLISHED_ROWS = /^(?!more\/)/;
 
 /** One of our contenders and the Go configuration that it is compared with. */
 export interface Comparison {
@@ -124,15 +126,19 @@ function formatPair(
   store: string,
   other: string,
 ): string {
-  const wonBy = (winner: string, ids: RegExp): string => {
-    const won = compare(rows.filter(isComparable), ids, store, other).filter(
-      ({ ratio }) => winnerOf(ratio) === winner,
-    );
-    return formatList(won.map(formatWorkload));
+  const list = (ids: RegExp, matches: (ratio: Interval) => boolean): string => {
+    const comparisons = compare(rows.filter(isComparable), ids, store, other);
+    return formatList(comparisons.filter(({ ratio }) => matches(ratio)).map(formatWorkload));
   };
-  const wins = wonBy('quorate', HEADLINE_ROWS) || 'no headline workload';
-  const losses = wonBy('Go', /^(?!more\/)/) || 'no measured workload';
-  return `- **${title}:** quorate wins on ${wins}. Go wins on ${losses}.`;
+  const wins = list(HEADLINE_ROWS, (ratio) => winnerOf(ratio) === 'quorate');
+  const losses = list(PUBLISHED_ROWS, (ratio) => winnerOf(ratio) === 'Go');
+  const unclear = list(PUBLISHED_ROWS, isUnclearLoss);
+  const sentences = [
+    `quorate wins on ${wins || 'no headline workload'}.`,
+    `Go wins on ${losses || 'no measured workload'}.`,
+  ];
+  if (unclear) sentences.push(`Go has the better median, with overlapping rounds, on ${unclear}.`);
+  return `- **${title}:** ${sentences.join(' ')}`;
 }
 
 /** The text under the README's chart, which compares each store with its counterpart in Go. */
