@@ -273,7 +273,8 @@ export function stalledDisks(stall: Stall): TargetedRun {
   return {
     durationMs: stallRunMs(stall),
     faults: [],
-    profile: DISK_STALLS,
+    // With one server stalled, a single message delayed past the lease would depose the leader.
+    profile: { ...DISK_STALLS, spread: 'even' },
     script: (cluster, random) => stallDisks(cluster, random, stall),
   };
 }
