@@ -13,6 +13,7 @@ import {
   entry,
   findViolation,
   header,
+  noop,
   passes,
   type Scenarios,
 } from './checker-fixture.ts';
@@ -49,6 +50,17 @@ const scenarios: Scenarios = {
     fixture.node('b').disk.rollBack(new DiskImage());
     fixture.checker.requestSent('sim:a', 'sim:b', new TimeoutNowRequest());
   }),
+
+  'accepts a transfer to a caught-up server whose entries a newer leader replaced': passes(
+    (fixture) => {
+      fixture.elect(2);
+      for (const id of ['a', 'b']) fixture.store(id, entry(3, 1));
+      fixture.acknowledge('b', 1, 3);
+      fixture.keys('b', { CurrentTerm: 2 });
+      fixture.write('b', { kind: 'replace', from: 3, logs: [noop(3, 2)] });
+      fixture.checker.requestSent('sim:a', 'sim:b', new TimeoutNowRequest());
+    },
+  ),
 
   'rejects a transfer to a server that lost its disk and had never caught up': breaks(
     'transfer-target-up-to-date',

@@ -5,9 +5,9 @@ import { endOf } from '../../checker/reference-rules.ts';
 
 /**
  * A leader sends TimeoutNow only once the target has persisted its whole log, with two exceptions.
- * The leader cannot know if the target lost its disk after acknowledging. And if the target
- * advertises another server's address, the request may reach that server, which checks with the
- * leader and is turned down.
+ * The leader cannot know if the target lost the entries after acknowledging them, with its disk or
+ * to a newer leader. And if the target advertises another server's address, the request may reach
+ * that server, which checks with the leader and is turned down.
  */
 export const transferTargetUpToDate: Invariant = {
   name: 'transfer-target-up-to-date',
@@ -22,9 +22,10 @@ export const transferTargetUpToDate: Invariant = {
         const { id, disk } = from;
         const { index, term } = endOf(disk.issued);
         const hasAll = (server: NodeView): boolean => {
-          const { durable, wasRolledBack: wasPutBack } = server.disk;
+          const { durable, wasRolledBack } = server.disk;
           if (durable.snapshotIndex >= index || durable.termAt(index) === term) return true;
-          return wasPutBack && facts.replies.of(term, server.id).matchIndex >= index;
+          const mayHaveLost = wasRolledBack || durable.number('CurrentTerm') > term;
+          return mayHaveLost && facts.replies.of(term, server.id).matchIndex >= index;
         };
         if (hasAll(to)) return;
         for (const [server, name] of names) {
