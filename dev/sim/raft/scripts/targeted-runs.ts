@@ -246,7 +246,8 @@ export const blockingRestore: TargetedRun = {
   // It covers an election and two grace periods: the leader's, and then the followers'.
   durationMs: 4500,
   faults: [],
-  profile: BLOCKING_RESTORES,
+  // The leader must stay in office, so no message may be delayed past its lease.
+  profile: { ...BLOCKING_RESTORES, spread: 'even' },
   script: restoreWithoutFaults,
 };
 /** One follower does not learn that the leader is restoring. */
@@ -255,6 +256,7 @@ export const unannouncedRestore: TargetedRun = { ...blockingRestore, script: res
 export const interruptedRestore: TargetedRun = {
   ...blockingRestore,
   durationMs: INTERRUPTED_RESTORE_RUN_MS,
+  profile: BLOCKING_RESTORES,
   script: interruptBlockedLeader,
 };
 /** An operator retries blocking restores while servers fail. */
