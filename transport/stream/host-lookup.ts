@@ -22,8 +22,8 @@ type SystemLookup = (name: string) => Promise<LookupAddress[]>;
 /** One lookup, shared by all callers that want the same name. */
 interface SharedLookup {
   readonly result: Promise<LookupAddress[]>;
-  /** Number of callers that have not aborted. */
-  callers: number;
+  /** A queued lookup is skipped if all of these signals have aborted before its turn. */
+  readonly signals: Set<AbortSignal>;
 }
 
 /**
@@ -49,10 +49,10 @@ export class HostLookup {
     this.#clock = clock;
   }
 
-  /** The `lookup` option for a socket. Aborting `signal` cancels the lookup. */
-  forSocket(signal: AbortSignal): LookupFunction {
+  /** The `lookup` option for a socket. See {@link HostLookup.find} for the signals. */
+  forSocket(signal: AbortSignal, refreshSignal: AbortSignal): LookupFunction {
     return (name, options, callback) => {
-      this.find(name, signal).then(
+      this.find(name, signal, refreshSignal).then(
         (found) => {
           const [first] = found;
           if (options.all === true) callback(null, found);
@@ -63,23 +63,30 @@ export class HostLookup {
     };
   }
 
-  /** Resolves a hostname to one or more addresses, or rejects with the system error. */
-  async find(name: string, signal: AbortSignal): Promise<LookupAddress[]> {
+  /**
+   * Resolves a hostname to one or more addresses, or rejects with the system error.
+   *
+   * @param signal cancels the call
+   * @param refreshSignal until this aborts too, a cached name is still looked up. The caller may
+   *   have given up only because the cached address is stale
+   */
+  async find(name: string, signal: AbortSignal, refreshSignal = signal): Promise<LookupAddress[]> {
     signal.throwIfAborted();
     const lookup = this.#lookups.get(name) ?? this.#enqueue(name);
-    lookup.callers += 1;
+    lookup.signals.add(signal);
     const outcome = newDeferred<LookupAddress[]>();
     lookup.result.then(outcome.resolve, outcome.reject);
     // The lookup continues after this timer fires, refreshing the cache for later callers.
     const cached = this.#cache.get(name);
+    if (cached !== undefined) lookup.signals.add(refreshSignal);
     const timer = cached && this.#clock.setTimer(CACHE_FALLBACK_MS, () => outcome.resolve(cached));
     const stopWaiting = onAbort(signal, () => {
-      lookup.callers -= 1;
       outcome.reject(new RaftError('ERR_DIAL', `lookup ${name}: operation was canceled`));
     });
-    // Keep listening after a cached result: a later abort lets the queued refresh be skipped.
-    lookup.result.then(stopWaiting, stopWaiting);
-    return await outcome.promise.finally(() => timer?.cancel());
+    return await outcome.promise.finally(() => {
+      stopWaiting();
+      timer?.cancel();
+    });
   }
 
   /** Refreshes the cache for the hostname in `address`, unless `signal` is aborted first. */
@@ -89,7 +96,7 @@ export class HostLookup {
     this.#prefetchQueue = this.#prefetchQueue.then(async () => {
       if (signal.aborted || this.#lookups.has(host)) return;
       const lookup = this.#startAfter(Promise.resolve(), host);
-      lookup.callers += 1;
+      lookup.signals.add(signal);
       await lookup.result.catch(() => {});
     });
     await this.#prefetchQueue;
@@ -104,12 +111,12 @@ export class HostLookup {
   #startAfter(previous: Promise<unknown>, name: string): SharedLookup {
     const result = previous.then(async () => {
       try {
-        return lookup.callers === 0 ? [] : await this.#query(name);
+        return [...lookup.signals].every(({ aborted }) => aborted) ? [] : await this.#query(name);
       } finally {
         this.#lookups.delete(name);
       }
     });
-    const lookup: SharedLookup = { result, callers: 0 };
+    const lookup: SharedLookup = { result, signals: new Set() };
     this.#lookups.set(name, lookup);
     return lookup;
   }

@@ -9,8 +9,14 @@ function dialTwoAddresses(connect: (options: net.TcpNetConnectOpts) => net.Socke
     { address: '127.0.0.1', family: 4 },
     { address: '::1', family: 6 },
   ]);
-  const address = 'both.test:1';
-  return openSocket(connect, { address, event: 'connect', timeoutMs: 0, signal: undefined, names });
+  return openSocket(connect, {
+    address: 'both.test:1',
+    event: 'connect',
+    timeoutMs: 0,
+    signal: undefined,
+    names,
+    closing: new AbortController().signal,
+  });
 }
 
 it('names the cause for each address of a failed dial', async () => {

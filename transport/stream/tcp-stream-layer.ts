@@ -26,6 +26,7 @@ export class TCPStreamLayer implements StreamLayer {
   readonly #address: ServerAddress;
   readonly #accepted = new AcceptQueue();
   readonly #resolver: HostLookup;
+  readonly #closing = new AbortController();
 
   /** @internal */
   constructor(server: net.Server, address: ServerAddress, names: HostLookup = hostLookup) {
@@ -58,6 +59,7 @@ export class TCPStreamLayer implements StreamLayer {
     // Do not await the `close` event: it waits for connections that this layer leaves open.
     this.#server.close();
     this.#accepted.close();
+    this.#closing.abort();
   }
 
   /**
@@ -79,6 +81,7 @@ export class TCPStreamLayer implements StreamLayer {
       timeoutMs: timeout,
       signal,
       names: this.#resolver,
+      closing: this.#closing.signal,
     } as const;
     return openSocket((options) => net.connect(options), dialOptions);
   }

@@ -112,6 +112,7 @@ export class TLSStreamLayer implements StreamLayer {
   readonly #server: tls.Server;
   readonly #address: ServerAddress;
   readonly #accepted = new AcceptQueue();
+  readonly #closing = new AbortController();
   readonly #logger: ComponentLogger;
   readonly #rejectionLogger: Logger;
   readonly #gate: HandshakeGate;
@@ -176,6 +177,7 @@ export class TLSStreamLayer implements StreamLayer {
     this.#gate.abortHandshakes();
     this.#accepted.close();
     this.#reconnector.close();
+    this.#closing.abort();
   }
 
   /**
@@ -211,6 +213,7 @@ export class TLSStreamLayer implements StreamLayer {
       timeoutMs,
       signal,
       names: hostLookup,
+      closing: this.#closing.signal,
     } as const;
     return openSocket((options) => {
       const socket = connect({ ...options, ...settings });
