@@ -117,7 +117,7 @@ export class ThreadedApplication {
   async #call(): Promise<void> {
     const { fsm, process, monitor } = this.#parts;
     const floor = this.#acknowledgedIndex;
-    const { restoresSent } = this.worker;
+    const { restoresSent, isClosed } = this.worker;
     const read = (): Promise<void> => {
       monitor.callStarts();
       if (this.#hasThrown) monitor.violated('threads-stop', 'runs a call after an uncaught error');
@@ -133,7 +133,7 @@ export class ThreadedApplication {
       await this.worker.call(() => monitor.exclusively('a call', read));
     } catch (error) {
       // A restore fails if its snapshot cannot be read, and later calls then fail too.
-      const mayFail = this.#hasThrown || restoresSent > 0;
+      const mayFail = this.#hasThrown || isClosed || restoresSent > 0;
       if (mayFail && hasCode(error, 'ERR_FSM_WORKER')) return;
       monitor.violated('calls-succeed', `fails a call: ${asError(error).message}`);
     }
