@@ -14,8 +14,10 @@ const ranges: Ranges<Exclude<keyof ReplicaLimits, 'workers' | 'workerLogBytes'>>
   connections: [6, 12],
   incompleteBytes: [1, 1000],
   startedAtOnce: [1, 3],
-  pendingRequests: [1, 4],
-  pendingRequestBytes: [1, 400],
+  // A join request costs about 1,200 bytes and can take seconds. As with the real limits, it must
+  // leave room for the sender's liveness check, whose timeout would close the connection.
+  pendingRequests: [2, 4],
+  pendingRequestBytes: [1500, 4000],
   historyBytes: [1, 2000],
 };
 
