@@ -58,8 +58,12 @@ async function recoverOne(operator: Operator): Promise<void> {
   const survivor = operator.pickHost(hosts.filter((host) => !host.isCorrupt));
   for (const host of hosts) operator.powerOff(host);
   await operator.retry(() => recover(operator, survivor, [survivor]));
+  const hasWrites = operator.site.monitor.expectedCommands(survivor).length > 0;
   operator.powerOn(survivor, initialManifest(operator, 0, hosts.length));
-  await operator.untilReady();
+  // A survivor without any write may also lack the entry that completed the bootstrap. It then
+  // leads, but is not ready until the other initial voters have joined.
+  if (hasWrites) await operator.untilReady();
+  else await operator.waitFor(`${survivor.id} to lead`, () => survivor.isLeader);
   for (const [at, lost] of hosts.filter((host) => host !== survivor).entries()) {
     operator.add(successorID(operator, lost), initialManifest(operator, at + 1, hosts.length));
     await operator.pause(500);
