@@ -6,6 +6,7 @@ import { newRaftCluster } from '../../../testing/sim/world/raft-program.ts';
 import { newWorld } from '../../../testing/sim/world/world.ts';
 import { IdleOperator } from './idle-operator.ts';
 import { Recoveries } from './operator/recoveries.ts';
+import { Replacements } from './operator/replacements.ts';
 
 /**
  * Counts the operator's attempts to add a server to a cluster that never starts. After each
@@ -26,7 +27,7 @@ async function countAttempts(indexes: readonly number[], success = false): Promi
       world.checker.replySent(address, 'sim:leader', request, reply);
   };
   const timing = { electionTimeoutMs: 100, sleep, waitFor: async () => false, progress: () => 0 };
-  await new IdleOperator(cluster, new Recoveries(), timing).check();
+  await new IdleOperator(cluster, new Recoveries(), new Replacements(false), timing).check();
   expect(world.checker.violation?.invariant).toBe('liveness');
   return attempts;
 }

@@ -2,6 +2,7 @@ import { type ServerID, votersOf } from '../../../raft/configuration.ts';
 import type { Future } from '../../../raft/future.ts';
 import type { RaftNode } from '../../../raft/node.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../../raft/ports/messages.ts';
+import { RaftState } from '../../../raft/state.ts';
 import type { Exemption } from '../../../testing/sim/checker/exemptions.ts';
 import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import { isMember, isVoter } from '../../../testing/sim/checker/reference-rules.ts';
@@ -10,6 +11,7 @@ import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { type Action, exemptionForLoss, exemptionForRefusal } from './idle-exemptions.ts';
 import type { Recoveries } from './operator/recoveries.ts';
+import type { Replacements } from './operator/replacements.ts';
 
 /**
  * The pause before a failed membership change is retried, in election timeouts. It is long enough
@@ -70,12 +72,19 @@ function hasOrphanedEntries({ id, disk, world }: SimNode): boolean {
 export class IdleOperator {
   readonly #cluster: SupervisedCluster;
   readonly #recoveries: Recoveries;
+  readonly #replacements: Replacements;
   readonly #timing: IdleTiming;
   #backtrackedSteps = 0;
 
-  constructor(cluster: SupervisedCluster, recoveries: Recoveries, timing: IdleTiming) {
+  constructor(
+    cluster: SupervisedCluster,
+    recoveries: Recoveries,
+    replacements: Replacements,
+    timing: IdleTiming,
+  ) {
     this.#cluster = cluster;
     this.#recoveries = recoveries;
+    this.#replacements = replacements;
     this.#timing = timing;
   }
 
@@ -134,10 +143,11 @@ export class IdleOperator {
     return configuration !== undefined && !isVoter(configuration, id);
   }
 
-  #add(node: SimNode): Promise<void> {
+  async #add(node: SimNode): Promise<void> {
     let leaderHasID = false;
     let nodeHasID = false;
-    return this.#perform({
+    let disruptors: SimNode[] = [];
+    await this.#perform({
       kind: 'add',
       id: node.id,
       maxCalls: MAX_CHANGE_CALLS,
@@ -147,7 +157,10 @@ export class IdleOperator {
         nodeHasID = sendsClusterID(node, leader);
         return raft.addVoter(node.id, node.address);
       },
-      isDone: (error) => error === null,
+      isDone: (error) => {
+        disruptors = this.#disruptorsOf(node, error);
+        return error === null || disruptors.length > 0;
+      },
       exemptionFor: (error) =>
         exemptionForRefusal(error, {
           onlyOneHasClusterID: leaderHasID !== nodeHasID,
@@ -156,6 +169,30 @@ export class IdleOperator {
           oldClusterID: this.#recoveries.isInOldCluster(node) ? node.clusterID : null,
         }),
     });
+    if (disruptors.length === 0) return;
+    // As the runbook and the error say: stop the removed servers, and then reset the new one.
+    for (const removed of disruptors) this.#cluster.lose(removed, 'kill');
+    await this.#timing.sleep(CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs);
+    const replacement = this.#replacements.replace(this.#cluster, node);
+    replacement.start();
+    await this.#add(replacement);
+  }
+
+  /**
+   * If `addVoter` has refused an empty server for its term, returns the removed servers that can
+   * have raised that term. Without pre-vote, they campaign at their former peers' addresses.
+   */
+  #disruptorsOf(node: SimNode, error: Error | null): SimNode[] {
+    const leader = this.#cluster.newestLeader()?.raft;
+    if (!leader || !error?.message.includes('expected a term of at most')) return [];
+    if (node.disk.durable.lastIndex > 0) return [];
+    const configuration = leader.getConfiguration().configuration();
+    return this.#cluster.nodes.filter(
+      ({ id, raft }) =>
+        !isMember(configuration, id) &&
+        raft?.state() === RaftState.Candidate &&
+        raft.currentTerm() > leader.currentTerm(),
+    );
   }
 
   #remove(id: ServerID): Promise<void> {

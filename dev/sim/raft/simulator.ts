@@ -277,7 +277,7 @@ class Simulation {
    * write and the other with elections, so the seed decides their order.
    */
   async #checkLiveness(): Promise<void> {
-    const operator = new IdleOperator(this.#cluster, this.#recoveries, {
+    const operator = new IdleOperator(this.#cluster, this.#recoveries, this.#replacements, {
       electionTimeoutMs: this.#longestElectionTimeoutMs(),
       sleep: (ms) => this.#until(() => false, ms),
       waitFor: (isDone) => this.#waitWithProgress(isDone, this.#progressLimitMs()),
