@@ -27,7 +27,7 @@ function packDouble(value: number, allocate: Allocate): void {
   targetView.setFloat64(position + 1, value);
 }
 
-/** Writes the shortest of msgpack's three timestamp formats. */
+/** Writes a msgpack timestamp. Dates before 1970 or after early 2106 use the 96-bit format. */
 function packDate(date: Date, allocate: Allocate): void {
   const timeMs = date.getTime();
   const seconds = Math.floor(timeMs / 1000);
