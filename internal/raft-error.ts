@@ -3,7 +3,8 @@
  * `docs/reference/errors.md` explains each one.
  *
  * Include a `default` case when switching on it. Future releases may add codes, and errors from
- * other replicas or custom stores keep their code even if it is not listed here.
+ * other replicas or custom stores keep their code even if it is not listed here. Any release may
+ * also replace a code, unless that page lists it as stable.
  */
 export type RaftErrorCode =
   // Arguments, config and platform
