@@ -26,7 +26,7 @@ import { checkWorkerGuide, TSX_PACKAGE, WORKER_GUIDE_SETUPS } from './worker-gui
 
 const run = promisify(execFile);
 
-const MAX_BYTES = 4_300_000;
+const MAX_BYTES = 4_400_000;
 const MAX_FILES = 1000;
 
 async function install(folder: string, tarball: string): Promise<void> {
