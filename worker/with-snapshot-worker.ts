@@ -23,8 +23,11 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
  * For each snapshot (§7 of the paper, §5.1 of the thesis), the worker creates a second FSM, restores
  * the previous snapshot, replays the log and calls the FSM's own `snapshot` and `persist`. The
  * snapshot format does not change. If a build fails, the node logs a warning and snapshots the live
- * FSM on the main thread instead. It does the same if you wrap the result or replace its methods, so
- * add wrappers inside the module's factory.
+ * FSM on the main thread instead.
+ *
+ * Add wrappers inside the module's factory. `newRaft` rejects a proxy, a copy or a `typedFSM` of the
+ * result with `ERR_INVALID_ARGUMENT`. If you delegate to the result from another object or replace
+ * its methods, the node starts, but takes every snapshot on the main thread.
  *
  * **A build makes a second copy of the state, and applies every command a second time.** The guide
  * to worker snapshots gives the memory budget, which is several times the process's use at rest.
