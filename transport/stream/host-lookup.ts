@@ -67,8 +67,8 @@ export class HostLookup {
    * Resolves a hostname to one or more addresses, or rejects with the system error.
    *
    * @param signal cancels the call
-   * @param refreshSignal until this aborts too, a cached name is still looked up. The caller may
-   *   have given up only because the cached address is stale
+   * @param refreshSignal keeps the queued lookup of a cached name alive after `signal` aborts,
+   *   because the cached address may be stale
    */
   async find(name: string, signal: AbortSignal, refreshSignal = signal): Promise<LookupAddress[]> {
     signal.throwIfAborted();
