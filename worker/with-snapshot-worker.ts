@@ -25,9 +25,9 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
  * snapshot format does not change. If a build fails, the node logs a warning and snapshots the live
  * FSM on the main thread instead.
  *
- * Add wrappers inside the module's factory. `newRaft` rejects a proxy, a copy or a `typedFSM` of the
- * result with `ERR_INVALID_ARGUMENT`. If you delegate to the result from another object or replace
- * its methods, the node starts, but takes every snapshot on the main thread.
+ * Add wrappers inside the module's factory. A proxy, a copy or a `typedFSM` of the result fails at
+ * startup with `ERR_INVALID_ARGUMENT`. If you delegate to the result from another object, or replace
+ * one of its `FSM` methods such as `apply`, the node takes every snapshot on the main thread.
  *
  * **A build makes a second copy of the state, and applies every command a second time.** The guide
  * to worker snapshots gives the memory budget, which is several times the process's use at rest.
