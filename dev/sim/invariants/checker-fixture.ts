@@ -162,17 +162,7 @@ export class CheckerFixture {
   }
 
   snapshot(id: string, index: number, term: number, configuration = members): void {
-    const meta = {
-      version: 1,
-      id: `${term}-${index}`,
-      index,
-      term,
-      peers: null,
-      configuration,
-      configurationIndex: 1,
-      size: 0,
-    };
-    this.write(id, { kind: 'snapshot', snapshot: { meta, bytes: new Uint8Array(0) } });
+    this.write(id, snapshotWrite(index, term, configuration));
   }
 
   /**
@@ -218,6 +208,21 @@ export class CheckerFixture {
     for (const id of ['b', 'c']) this.acknowledge(id, 1, upTo);
     this.step('a', { role: RaftState.Leader, term: 1, last: upTo });
   }
+}
+
+/** The write of an empty snapshot. */
+export function snapshotWrite(index: number, term: number, configuration = members): DiskWrite {
+  const meta = {
+    version: 1,
+    id: `${term}-${index}`,
+    index,
+    term,
+    peers: null,
+    configuration,
+    configurationIndex: 1,
+    size: 0,
+  };
+  return { kind: 'snapshot', snapshot: { meta, bytes: new Uint8Array(0) } };
 }
 
 /** The first entry is the configuration, all others are commands. */

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { Configuration } from '../../../raft/configuration.ts';
+import { RaftState } from '../../../raft/state.ts';
 import type { LogEnd } from '../../../testing/sim/checker/reference-rules.ts';
 import { SimDirectory, SimFile } from '../../../testing/sim/disk/file-tree.ts';
 import {
@@ -9,9 +10,11 @@ import {
   entry,
   findViolation,
   members,
+  noop,
   passes,
   type Scenarios,
   snapshotRequest,
+  snapshotWrite,
   state,
 } from './checker-fixture.ts';
 
@@ -134,6 +137,25 @@ const scenarios: Scenarios = {
       fixture.elect(3);
       fixture.step('a', { commit: 3 });
       fixture.snapshot('b', 3, 2);
+    },
+  ),
+
+  'accepts an interrupted restore whose snapshot is synced only after a restart': passes(
+    (fixture) => {
+      fixture.elect(3);
+      // The log has passed the offered index, so the restore takes the next one.
+      fixture.checker.offered(state(2));
+      const write = snapshotWrite(4, 1);
+      fixture.issue('a', write);
+      fixture.checker.snapshotAppeared('a');
+      fixture.nowMs = 200;
+      fixture.step('a', { role: RaftState.Follower, term: 2 });
+      for (const id of ['a', 'b', 'c']) fixture.vote(id, 2, 'b');
+      fixture.step('b', { role: RaftState.Leader, term: 2, last: 3 });
+      for (const id of ['b', 'c']) fixture.store(id, noop(4, 2));
+      fixture.acknowledge('c', 2, 4, 'b');
+      fixture.step('b', { last: 4, commit: 4 });
+      fixture.checker.writeSynced('a', write);
     },
   ),
 };

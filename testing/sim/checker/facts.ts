@@ -24,6 +24,8 @@ export class Facts {
   readonly stateIndexes = new Map<ServerID, number>();
   /** Whether a user restore has been requested. */
   hasUserRestores = false;
+  /** The indexes of user restores, at which the leader has no entry. */
+  readonly restoreIndexes = new Set<number>();
   /** Snapshots from user restores whose outcome is unknown and that have not been superseded. */
   readonly restoresInDoubt = new Set<Uint8Array>();
   /** When each leader's heartbeats began to announce a restore, for as long as they do. */

@@ -11,6 +11,7 @@ import { Facts } from './facts.ts';
 import type { ConfigurationFact, EntryFact } from './log-facts.ts';
 import type { CompletedChange } from './member-changes.ts';
 import type { NodeView } from './node-view.ts';
+import { endOfSnapshot } from './reference-rules.ts';
 
 /** A client's call to a node, pending or completed. */
 export interface ClientCall {
@@ -261,6 +262,11 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
 
   snapshotAppeared(name: string): void {
     const node = this.#node(name);
+    // A restore's index is higher than the offered one if the log has passed that. A leader
+    // finishes a restore in progress even after losing leadership.
+    const { index, term } = endOfSnapshot(node.disk.issued);
+    const hasLed = this.facts.leaderOf(term) === node.id && node.raft?.currentTerm() === term;
+    if (hasLed && node.disk.issued.lastIndex < index) this.facts.restoreIndexes.add(index);
     for (const handler of this.#handlersFor('snapshotAppeared')) handler(node);
   }
 
@@ -300,6 +306,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   /** A user submitted a snapshot to restore. */
   offered(state: FSMState): void {
     this.facts.hasUserRestores = true;
+    this.facts.restoreIndexes.add(state.index);
     for (const handler of this.#handlersFor('offered')) handler(state);
   }
 

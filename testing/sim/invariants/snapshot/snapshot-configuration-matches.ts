@@ -18,11 +18,10 @@ export const snapshotConfigurationMatches: Invariant = {
   watch(facts, violated) {
     /** Snapshots awaiting a check. Commits are observed only at the end of an event. */
     let waiting: Written[] = [];
-    /** The indexes of user restores. */
-    const restored = new Set<number>();
     const check = ({ node, meta }: Written): void => {
       // An interrupted restore is not part of the history that a later leader commits.
-      if (restored.has(meta.index) && facts.committedAt(meta.index)?.term !== meta.term) {
+      const isRestore = facts.restoreIndexes.has(meta.index);
+      if (isRestore && facts.committedAt(meta.index)?.term !== meta.term) {
         facts.exemptions.add('interrupted-restore');
         return;
       }
@@ -36,7 +35,6 @@ export const snapshotConfigurationMatches: Invariant = {
       );
     };
     return {
-      offered: ({ index }) => void restored.add(index),
       // A recovery replaces the configuration at the last index.
       recovering() {
         waiting = [];

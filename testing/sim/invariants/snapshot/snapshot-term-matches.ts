@@ -9,20 +9,14 @@ export const snapshotTermMatches: Invariant = {
   name: 'snapshot-term-matches',
   source: 'Raft paper, Figure 13 (lastIncludedTerm: term of lastIncludedIndex)',
   watch(facts, violated) {
-    /** The indexes of user restores: the leader has no entry there. */
-    const restored = new Set<number>();
     return {
-      offered: ({ index }) => void restored.add(index),
-      writeSynced({ id, raft, disk }, write) {
+      writeSynced({ id }, write) {
         if (write.kind !== 'snapshot') return;
         const { index, term } = write.snapshot.meta;
-        // A leader finishes a restore in progress even after losing leadership.
-        const hasLed = facts.leaderOf(term) === id && raft?.currentTerm() === term;
-        if (hasLed && disk.issued.lastIndex < index) restored.add(index);
         const entry = facts.committedAt(index);
         if (entry === undefined || entry.hash === IN_SNAPSHOT) return;
         if (entry.term === term) return;
-        if (restored.has(index)) {
+        if (facts.restoreIndexes.has(index)) {
           facts.exemptions.add('interrupted-restore');
           return;
         }
