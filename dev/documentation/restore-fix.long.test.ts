@@ -18,6 +18,7 @@ import {
 } from './restore-fix.ts';
 import { quorate } from './runbook-operator.ts';
 
+const FIRST_PORT = 7851;
 const REJECTED = '{"name":"Müller"}';
 
 /** Skips non-ASCII values at startup, and throws in a callback in the snapshot worker. */
@@ -55,7 +56,7 @@ async function status(cluster: RaftServers): Promise<string> {
 }
 
 it('recovers a value that every server skipped, and keeps later changes', async () => {
-  const cluster = await newProject(SKIPPING);
+  const cluster = await newProject(SKIPPING, FIRST_PORT);
   await cluster.bootstrap();
   const keys = ['skipped', 'changed', 'deleted'];
   await writeAndSnapshot(
@@ -76,7 +77,7 @@ it('recovers a value that every server skipped, and keeps later changes', async 
   const saved = copyServers(cluster);
   await expectEverywhere(cluster, new Map([['changed', '1']]));
   await backUp(cluster, saved, NAMES);
-  const drill = await newProject({});
+  const drill = await newProject({}, FIRST_PORT);
   for (const name of NAMES) {
     const states = await restoreSnapshots(drill, join(cluster.directory, name));
     expect(states.filter(({ records }) => records.has('skipped'))).toEqual([]);
@@ -108,7 +109,7 @@ it('recovers a value that every server skipped, and keeps later changes', async 
 });
 
 it('keeps a value whose bytes persist lost, and replaces a server that cannot start', async () => {
-  const cluster = await newProject(TRUNCATING);
+  const cluster = await newProject(TRUNCATING, FIRST_PORT);
   await cluster.bootstrap();
   await writeAndSnapshot(cluster, [['damaged', REJECTED]]);
   await writeAndSnapshot(cluster, [['intact', '1']]);
@@ -120,7 +121,7 @@ it('keeps a value whose bytes persist lost, and replaces a server that cannot st
   const first = copyServers(cluster);
   const savedValues: Entry[] = [['damaged', (await cluster.records('node1')).get('damaged')]];
   await backUp(cluster, first, running);
-  const drill = await newProject(PARSING);
+  const drill = await newProject(PARSING, FIRST_PORT);
   await expect(restoreSnapshots(drill, join(first, 'node1'))).rejects.toThrow('JSON');
 
   // Delete the value, and save the data again.

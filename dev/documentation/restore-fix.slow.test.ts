@@ -17,6 +17,7 @@ import {
 } from './restore-fix.ts';
 import { quorate } from './runbook-operator.ts';
 
+const FIRST_PORT = 7751;
 const REJECTED = 'a value that restore cannot parse';
 const RECORDS = new Map([
   ['first', '1'],
@@ -39,7 +40,7 @@ async function writeAndSnapshot(servers: RaftServers, key: string): Promise<void
 }
 
 it('rejects a fix that skips data, and deploys a good one without losing a write', async () => {
-  const cluster = await newProject(RELEASES.broken);
+  const cluster = await newProject(RELEASES.broken, FIRST_PORT);
   await cluster.bootstrap();
   for (const key of ['rejected', 'first', 'last']) await writeAndSnapshot(cluster, key);
   expect((await quorate(['status', cluster.address('node1')])).out).toContain(
@@ -57,7 +58,7 @@ it('rejects a fix that skips data, and deploys a good one without losing a write
 
   // Steps 10 to 15. Each of the two checks catches the bad fix on its own.
   for (const fix of ['skipping', 'good'] as const) {
-    const drill = await newProject(RELEASES[fix]);
+    const drill = await newProject(RELEASES[fix], FIRST_PORT);
     const states = await restoreSnapshots(drill, copy);
     expect(states.every(({ isReproduced }) => isReproduced)).toBe(fix === 'good');
     const dump = await runDrill(drill, cluster, await cluster.leader('node1'));
@@ -74,13 +75,15 @@ it('rejects a fix that skips data, and deploys a good one without losing a write
 });
 
 it('deploys a fix to a cluster in which no server can start', async () => {
-  const cluster = await newProject(RELEASES.broken);
+  const cluster = await newProject(RELEASES.broken, FIRST_PORT);
   await cluster.bootstrap();
   for (const key of ['rejected', 'first', 'last']) await writeAndSnapshot(cluster, key);
   for (const name of NAMES) await cluster.kill(name, 'SIGKILL');
 
   copyServers(cluster);
-  expect(await runDrill(await newProject(RELEASES.good), cluster, 'node1')).toEqual(RECORDS);
+  expect(await runDrill(await newProject(RELEASES.good, FIRST_PORT), cluster, 'node1')).toEqual(
+    RECORDS,
+  );
   deploy(cluster.directory, RELEASES.good);
   await Promise.all(NAMES.map((name) => cluster.start(name)));
   await expectEverywhere(cluster, RECORDS);

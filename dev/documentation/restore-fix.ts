@@ -40,11 +40,19 @@ export function deploy(directory: string, release: Release): URL {
   return pathToFileURL(join(directory, 'raft-kv/server.js'));
 }
 
-/** Creates a project with its own code, data and ports. */
-export async function newProject(release: Release): Promise<RaftServers> {
+/**
+ * Creates a project with its own code, data and ports.
+ *
+ * @param firstPort must differ between test files, because a stopped server's port looks free
+ */
+export async function newProject(release: Release, firstPort: number): Promise<RaftServers> {
   const directory = userDirectory(['fastify', 'msgpackr']);
   writeFileSync(join(directory, 'package.json'), JSON.stringify({ type: 'module' }));
-  const servers = new RaftServers(await findPorts(7751), directory, deploy(directory, release));
+  const servers = new RaftServers(
+    await findPorts(firstPort),
+    directory,
+    deploy(directory, release),
+  );
   onTestFinished(async () => {
     await servers.close();
     rmSync(directory, { recursive: true });
