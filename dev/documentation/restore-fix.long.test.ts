@@ -15,6 +15,7 @@ import {
   restoreSnapshots,
   run,
   runDrill,
+  writeAndSnapshot,
 } from './restore-fix.ts';
 import { quorate } from './runbook-operator.ts';
 
@@ -40,14 +41,6 @@ const TRUNCATING: Release = {
     values[at] = Buffer.from(value).toString('utf8', 0, value.length);
   }`,
 };
-
-async function writeAndSnapshot(cluster: RaftServers, records: readonly Entry[]): Promise<void> {
-  await retry(() => cluster.write('node1', records));
-  for (const name of NAMES) {
-    await cluster.ready(name);
-    await run('snapshot', cluster.address(name), '--yes');
-  }
-}
 
 async function status(cluster: RaftServers): Promise<string> {
   const { out } = await quorate(['status', cluster.address('node1')]);

@@ -2,8 +2,7 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, it } from 'vitest';
-import { NAMES, type Name, retry } from '../../examples/demo/servers.ts';
-import type { RaftServers } from '../../examples/raft-kv/demo-servers.ts';
+import { NAMES, type Name } from '../../examples/demo/servers.ts';
 import {
   backUp,
   copyServers,
@@ -12,16 +11,16 @@ import {
   newProject,
   restartInTurn,
   restoreSnapshots,
-  run,
   runDrill,
+  writeAndSnapshot,
 } from './restore-fix.ts';
 import { quorate } from './runbook-operator.ts';
 
 const FIRST_PORT = 7751;
 const REJECTED = 'a value that restore cannot parse';
 const RECORDS = new Map([
-  ['first', '1'],
   ['rejected', REJECTED],
+  ['first', '1'],
   ['last', '2'],
 ]);
 
@@ -31,18 +30,10 @@ const RELEASES = {
   good: {},
 };
 
-async function writeAndSnapshot(servers: RaftServers, key: string): Promise<void> {
-  await retry(() => servers.write('node1', [[key, RECORDS.get(key)]]));
-  for (const name of NAMES) {
-    await servers.ready(name);
-    await run('snapshot', servers.address(name), '--yes');
-  }
-}
-
 it('rejects a fix that skips data, and deploys a good one without losing a write', async () => {
   const cluster = await newProject(RELEASES.broken, FIRST_PORT);
   await cluster.bootstrap();
-  for (const key of ['rejected', 'first', 'last']) await writeAndSnapshot(cluster, key);
+  for (const record of RECORDS) await writeAndSnapshot(cluster, [record]);
   expect((await quorate(['status', cluster.address('node1')])).out).toContain(
     'troubleshooting.md#a-snapshot-cannot-be-restored',
   );
@@ -77,7 +68,7 @@ it('rejects a fix that skips data, and deploys a good one without losing a write
 it('deploys a fix to a cluster in which no server can start', async () => {
   const cluster = await newProject(RELEASES.broken, FIRST_PORT);
   await cluster.bootstrap();
-  for (const key of ['rejected', 'first', 'last']) await writeAndSnapshot(cluster, key);
+  for (const record of RECORDS) await writeAndSnapshot(cluster, [record]);
   for (const name of NAMES) await cluster.kill(name, 'SIGKILL');
 
   copyServers(cluster);

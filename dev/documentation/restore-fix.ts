@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, onTestFinished } from 'vitest';
 import { listSnapshots } from '../../addons/admin/stored/read-snapshots.ts';
-import { findPorts, NAMES, type Name } from '../../examples/demo/servers.ts';
+import { type Entry, findPorts, NAMES, type Name, retry } from '../../examples/demo/servers.ts';
 import { RaftServers } from '../../examples/raft-kv/demo-servers.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { quorate } from './runbook-operator.ts';
@@ -66,6 +66,17 @@ export async function run(...args: string[]): Promise<string> {
   if (code === 3 || code === 4) return run(...args);
   expect(code, out + err).toBe(0);
   return out;
+}
+
+/** Writes records, and then takes a snapshot on every server. */
+export async function writeAndSnapshot(cluster: RaftServers, records: readonly Entry[]) {
+  // As in Go, a snapshot is refused until a command follows the last membership change.
+  for (const name of NAMES) await cluster.ready(name);
+  await retry(() => cluster.write('node1', records));
+  for (const name of NAMES) {
+    await cluster.ready(name);
+    await run('snapshot', cluster.address(name), '--yes');
+  }
 }
 
 function copyDirectory(from: string, to: string): void {
