@@ -97,8 +97,10 @@ it('reports the diverged map key, with advice that repairs the replica', async (
   const cluster = await replicaCluster(() => ({ config: { ...timeouts, skipEntries } }));
   const [leader, diverged] = await cluster.roles();
   const address = cluster.addresses[leader];
-  const { replica } = cluster.server(leader);
+  const { replica, raft } = cluster.server(leader);
   for (const key of ['same', 'lost']) await replica.apply({ set: [key, 'é\u001b'] });
+  // The followers can commit an entry before it reaches the leader's store, which `log` reads.
+  await raft?.access.untilSynced(raft.lastIndex());
   const { entries } = JSON.parse((await quorate('log', address, '--json')).out);
   skipEntries = [entries.find(({ content }: { content: string }) => /lost/.test(content)).name];
   await cluster.stop(diverged);

@@ -51,6 +51,8 @@ it("shows a replica's commands and locks", async () => {
     ['invoices', 'a', 'held', 'exclusive', `${lock.token}`],
     ['invoices', 'b', 'waiting', 'exclusive', '-'],
   ]);
+  const { raft } = cluster.server('a');
+  await raft?.access.untilSynced(raft.lastIndex());
   for (const source of [address, cluster.directories.a]) {
     expect((await quorate('log', source)).out).toContain('command  from a: {set: ["key", 1]}');
   }
