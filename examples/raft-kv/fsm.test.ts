@@ -1,7 +1,10 @@
 import { Readable } from 'node:stream';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { unpack } from 'msgpackr';
+import { newLog } from 'quorate';
 import { expect, it } from 'vitest';
-import { encodeCommand, encodeWrite, KeyValueFSM } from './fsm.ts';
+import { type Change, encodeCommand, encodeWrite, KeyValueFSM } from './fsm.ts';
 
 const leader = { id: 'a', httpAddress: 'a:1', clusterID: 'c' };
 const records = Object.entries({ empty: '', é: `\ufeff${'x'.repeat(70)}` });
@@ -54,4 +57,23 @@ it('reads commands in which every key and value is stored as bytes', async () =>
 it('rejects an unreadable backup before it is restored', async () => {
   const reader = Readable.from([Buffer.from('{}\n')]);
   await expect(new KeyValueFSM().checkRestore(reader)).rejects.toThrow('unknown command type');
+});
+
+it('frees deleted records whose neighbors in the same command remain', () => {
+  setFlagsFromString('--expose-gc');
+  const heapBytes = () => {
+    runInNewContext('gc')();
+    return process.memoryUsage().heapUsed;
+  };
+  const fsm = new KeyValueFSM();
+  const write = (changes: Change[]) => fsm.apply({ ...newLog(), data: encodeWrite(changes) });
+  const before = heapBytes();
+  for (let batch = 0; batch < 2000; batch++) {
+    const keys = Array.from({ length: 20 }, (_, at) => `session/0123456789/${batch}/${at}`);
+    write(keys.map((key) => [key, 'v'.repeat(240)]));
+    write(keys.slice(1).map((key) => [key, null]));
+  }
+  // The remaining records need 0.7 MB, and the deleted ones needed 10 MB.
+  expect(heapBytes() - before).toBeLessThan(4e6);
+  expect(fsm.records()).toHaveLength(2000);
 });

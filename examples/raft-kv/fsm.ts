@@ -33,8 +33,9 @@ function encodeText(text: string): StoredText {
   return text.startsWith('\ufeff') ? Buffer.from(text) : text;
 }
 
+/** Returns a copy. msgpackr's strings are slices, which keep deleted neighbors in memory. */
 function decodeText(stored: StoredText): string {
-  return typeof stored === 'string' ? stored : utf8.decode(stored);
+  return typeof stored === 'string' ? Buffer.from(stored).toString() : utf8.decode(stored);
 }
 
 type Command =
