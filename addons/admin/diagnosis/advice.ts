@@ -1,5 +1,6 @@
 import type { ServerID } from '../../../index.ts';
-import { printable, QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
+import { printable } from '../../../internal/text.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
 import type { Action, Advice, Step } from './diagnosis-types.ts';
 
@@ -48,14 +49,9 @@ export function withLeader({ leader }: ClusterView, id: ServerID): ServerID[] {
   return leader === null ? [id] : [leader.id, id];
 }
 
-/** Shell-quotes an argument: names come from other machines, and advice is pasted into shells. */
-export function shellQuote(word: string): string {
-  return /^[\w.:@/[\]-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-}
-
-/** Formats a CLI invocation, in backticks. */
-export function cliInvocation(...words: readonly string[]): string {
-  return `\`${QUORATE} ${words.map(shellQuote).join(' ')}\``;
+/** Formats a CLI command in backticks. Flags belong in `subcommand`, as in `backup --stale`. */
+export function cliInvocation(subcommand: string, ...operands: readonly string[]): string {
+  return `\`${cliCommand(subcommand, ...operands)}\``;
 }
 
 /** Advice for removing a lost member; empty if there is no leader. */
@@ -64,7 +60,7 @@ export function removalAdvice({ leader }: ClusterView, { id }: ServerView): Advi
   if (leader.status === null) return [`if ${id} is permanently lost, remove it on ${leader.id}`];
   return [
     step(
-      `if ${id} is permanently lost: ${cliInvocation('members', 'remove', leader.address, id)}`,
+      `if ${id} is permanently lost: ${cliInvocation('members remove', leader.address, id)}`,
       ['remove'],
       [id],
     ),

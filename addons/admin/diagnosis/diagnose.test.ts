@@ -494,7 +494,7 @@ it('points to the runbook instead of recover when servers time out', () => {
 
 it('advises a backup of a diverged server before anything else', () => {
   expect(adviceOf({ ...DIVERGED, b: CONNECTION_REFUSED })).toMatch(
-    /^keep the data.*\n1\. back up c first.*10.0.0.3:7400 FILE --stale/,
+    /^keep the data.*\n1\. back up c first.*--stale 10.0.0.3:7400 FILE/,
   );
   expect(diagnoseCluster(clusterFixture(DIVERGED)).failureTolerance).toBe(0);
 });

@@ -1,7 +1,8 @@
 import type { NodeFailure } from '../../../index.ts';
 import type { RaftErrorCode } from '../../../internal/raft-error.ts';
+import { shellCommand } from '../../../internal/shell-command.ts';
 import { RUNBOOKS } from '../runbooks.ts';
-import { ASIDE_ADVICE, cliInvocation, shellQuote, step } from './advice.ts';
+import { ASIDE_ADVICE, cliInvocation, step } from './advice.ts';
 import type { Advice, Finding } from './diagnosis-types.ts';
 
 const CORRUPTION_CODES: ReadonlySet<string> = new Set<RaftErrorCode>([
@@ -18,7 +19,7 @@ const FILE_ACCESS_DENIED = /EACCES: permission denied, /;
 
 /** The remedy for files that belong to another user, typically after one run as root. */
 export function chownAdvice(directory: string): string {
-  return `as root, run \`chown -R USER ${shellQuote(directory)}\` for the user that runs the server, then start it`;
+  return `as root, run \`${shellCommand('chown -R', 'USER', directory)}\` for the user that runs the server, then start it`;
 }
 
 type Reason = Omit<NodeFailure, 'timeMs'>;

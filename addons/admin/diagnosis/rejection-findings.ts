@@ -14,7 +14,7 @@ export function divergence({ reference }: ClusterView, { id, address }: ServerVi
       `leader's log. ${id} may have the only copy of acknowledged writes.`,
     advice: [
       procedure(`keep the data directory of ${id}, and save its writes`, [
-        `back up ${id} first: ${cliInvocation('backup', address, 'FILE', '--stale')}`,
+        `back up ${id} first: ${cliInvocation('backup --stale', address, 'FILE')}`,
         `stop ${id}, because the leader's next snapshot can overwrite its data`,
         `follow ${RUNBOOKS.divergedLog}`,
       ]),

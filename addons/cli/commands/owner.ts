@@ -1,6 +1,6 @@
 import { lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { shellQuote } from '../../admin/diagnosis/advice.ts';
+import { shellCommand } from '../../../internal/shell-command.ts';
 import { ASIDE, LOST_AND_FOUND } from '../../admin/stored/data-paths.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
@@ -21,7 +21,7 @@ async function hasRootOwnedFile(directory: string): Promise<boolean> {
 export async function warnIfRootOwned(directory: string, terminal: Terminal): Promise<void> {
   if (terminal.isRoot !== true || !(await hasRootOwnedFile(directory))) return;
   const { uid, gid } = await stat(directory);
-  const chown = `chown -R ${uid === ROOT_UID ? 'USER' : `${uid}:${gid}`} ${shellQuote(directory)}`;
+  const chown = shellCommand('chown -R', uid === ROOT_UID ? 'USER' : `${uid}:${gid}`, directory);
   terminal.note(`warning: files in ${directory} belong to root`);
   terminal.note(`do: unless the server runs as root, run \`${chown}\``);
 }
