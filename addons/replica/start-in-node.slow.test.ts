@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
-import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { newLineLogger } from '../../internal/log/default-logger.ts';
@@ -215,28 +214,6 @@ it('logs a rejected connection before the cluster has bootstrapped', async () =>
     .resume()
     .end('no handshake');
   await expect.poll(() => lines.join()).toContain('raft-net: refused connection');
-});
-
-it.each([
-  ['0.0.0.0', false, 1],
-  ['0.0.0.0', true, 0],
-  ['127.0.0.1', false, 0],
-])('warns about a port on %s with TLS %s this often: %i', async (host, hasTLS, count) => {
-  const address = await freeAddress();
-  const logger = new CapturingLogger();
-  const replica = await startReplica({
-    cluster: 'c',
-    id: 'a',
-    peers: { a: address },
-    listen: address.replace(/.*:/, `${host}:`),
-    data: directory,
-    machine: replicatedMap(),
-    logger,
-    ...(hasTLS && { tls: await (await TestCA.create('replicas')).member() }),
-  });
-  await replica.close();
-  const warnings = logger.lines.filter(({ level }) => level === 'warn');
-  expect(warnings.filter(({ message }) => message.includes('without TLS'))).toHaveLength(count);
 });
 
 it('skips the page checks of its data directory on request, with a warning', async () => {

@@ -81,9 +81,10 @@ const node: Platform = {
  * @experimental
  * @param options validated and copied during the call
  * @returns rejects with `ERR_INVALID_ARGUMENT` for an unknown or wrongly typed option, or an object
- *   that another replica is using; `ERR_INVALID_CONFIG` for conflicting options or an invalid
- *   `config`; `ERR_INVALID_ADDRESS`; the system error if the port is in use; `ERR_STORE_LOCKED` if
- *   this process has the directory open, or another has not released it within 15 seconds;
+ *   that another replica is using; `ERR_INVALID_CONFIG` for conflicting options, an invalid
+ *   `config`, or a non-loopback address without `tls` or `insecure`; `ERR_INVALID_ADDRESS`; the
+ *   system error if the port is in use; `ERR_STORE_LOCKED` if this process has the directory open,
+ *   or another has not released it within 15 seconds;
  *   `ERR_MEMBERSHIP_MISMATCH` if `peers` shares no address with the stored membership, as with a
  *   copied directory; or the errors from `newWALStore` and `newRaft` for unreadable data. Nothing
  *   is left open on failure

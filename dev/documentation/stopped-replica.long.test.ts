@@ -47,6 +47,7 @@ const page =
       .replace(/\b700([23])\b/g, (_, number) => String(port + Number(number) - 1))
       .replace(/\b(8000|8001|8408)\b/, String(port + 1000))
       .replace('discover: {', `listen: '127.0.0.1:${port}', discover: {`)
+      .replace(/ tls: \{.*\},/, '')
       .replace(/seeds: .*\]/, "bind: '127.0.0.1:0', expect: 3")
       .replace(/(?<=data: ['`])\/?(data|shop)/, directory);
     const script = join(directory, 'server.mjs');

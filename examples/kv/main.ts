@@ -8,6 +8,9 @@
  * For a single-server cluster, omit --gossip, --join and --expect. Across machines, set the
  * same GOSSIP_KEY everywhere; generate it with `openssl rand -base64 32`.
  *
+ * This example has no TLS, so a --raft address other than loopback requires --insecure. Anyone who
+ * can reach that port can read and change all data.
+ *
  * After the first start, create the cluster through one server's --raft address:
  * `npx --no-install quorate init HOST:PORT`. Unless that is a loopback address, set the same
  * QUORATE_ADMIN_TOKEN for the servers and the CLI.
@@ -26,9 +29,10 @@ const { values } = parseArgs({
     gossip: text,
     join: { type: 'string', multiple: true, default: [] },
     expect: { type: 'string', default: '0' },
+    insecure: { type: 'boolean', default: false },
   },
 });
-const { id, raft, http, data, gossip, join, expect } = values;
+const { id, raft, http, data, gossip, join, expect, insecure } = values;
 if ([id, raft, http, data].includes('')) {
   console.error('expected --id, --raft, --http and --data');
   process.exit(2);
@@ -47,6 +51,7 @@ const replica = await startReplica({
   id,
   cluster: 'kv',
   ...members,
+  insecure,
   data,
   machine: records,
 });

@@ -190,6 +190,11 @@ export class MessageStreamLayer implements StreamLayer {
   }
 
   /** @internal */
+  get isExposed(): boolean | undefined {
+    return this.#fallback?.isExposed;
+  }
+
+  /** @internal */
   get prefetchDNS(): StreamLayer['prefetchDNS'] {
     return this.#fallback?.prefetchDNS?.bind(this.#fallback);
   }

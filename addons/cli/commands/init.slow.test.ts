@@ -34,7 +34,7 @@ it('requires the admin token on a port that is not bound to loopback', async () 
   onTestFinished(() => void vi.unstubAllEnvs());
   const token = 'secret';
   vi.stubEnv('QUORATE_ADMIN_TOKEN', token);
-  const { addresses } = await waitingReplicas();
+  const { addresses } = await waitingReplicas(() => ({ insecure: true }));
   vi.stubEnv('QUORATE_ADMIN_TOKEN', undefined);
   expect((await quorate('init', addresses.a)).err).toMatch('QUORATE_ADMIN_TOKEN');
   vi.stubEnv('QUORATE_ADMIN_TOKEN', token);

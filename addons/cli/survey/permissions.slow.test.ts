@@ -94,7 +94,7 @@ it('limits an untrusted client on a non-TLS port to status and health check requ
 
 it.each([
   ['Raft nodes', raftCluster],
-  ['replicas', replicaCluster],
+  ['replicas', () => replicaCluster(() => ({ insecure: true }))],
 ])('reads a large request to %s only once the caller has the token', async (_what, start) => {
   vi.mocked(isLoopback).mockReturnValue(false);
   vi.stubEnv('QUORATE_ADMIN_TOKEN', 'secret');
