@@ -1,6 +1,6 @@
 import type { Raft } from '../../index.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import { runPeriodically } from './retry.ts';
+import { runPeriodically } from './time/run-periodically.ts';
 
 const CHECK_INTERVAL_MS = 250;
 

@@ -2,9 +2,6 @@ import type { RequestLimits } from '../admin/protocol/request-server.ts';
 
 const MIB = 1024 * 1024;
 
-/** The default timeout for replica methods, in milliseconds. */
-export const DEFAULT_TIMEOUT_MS = 10_000;
-
 /**
  * Resource limits for a replica. Reaching one causes backpressure, rejection or eviction.
  * Production replicas use {@link REPLICA_LIMITS}; the simulator uses smaller values so that short

@@ -16,9 +16,9 @@ import type { Clock } from '../../../internal/time/clock.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 import { inConfiguration } from '../../../raft/internal.ts';
+import { withDeadline } from '../../forwarding/retry.ts';
 import { BuiltInMachine } from '../commands/built-in.ts';
 import { type AnyMachine, decodeMachineCommand } from '../commands/state-machine.ts';
-import { withDeadline } from '../retry.ts';
 import {
   ReplicaEventHub,
   type ReplicaEvents,

@@ -11,7 +11,7 @@ import type { Clock } from '../../../internal/time/clock.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { nextTurn } from '../../../internal/time/next-turn.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
-import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
+import { DEFAULT_TIMEOUT_MS } from '../../forwarding/call-timeout.ts';
 import type { Tick } from '../time/cluster-clock.ts';
 import type { RecordCommand } from './lock-command.ts';
 import { parseLockCall, parseOnceOptions, RESERVED_PREFIX } from './lock-options.ts';

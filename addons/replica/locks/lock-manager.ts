@@ -2,7 +2,7 @@ import type { MaybePromise, ServerID, Timeout } from '../../../index.ts';
 import { assertOptions, throwInvalid } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { rejectNextTurn } from '../../../internal/time/next-turn.ts';
-import { readTimeout } from '../arguments/call-timeout.ts';
+import { readTimeout } from '../../forwarding/call-timeout.ts';
 import type { LockMode } from './lock-command.ts';
 import { type LockRequestOptions, parseLockCall } from './lock-options.ts';
 import type { Lock, LockRunner } from './lock-runner.ts';

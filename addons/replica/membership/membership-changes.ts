@@ -4,9 +4,9 @@ import { captureAsyncContext } from '../../../internal/time/async-context.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { asError, hasCode, inConfiguration, votersOf, wrapError } from '../../../raft/internal.ts';
 import { isDisklessWorker } from '../../admin/diskless-workers.ts';
+import { retry } from '../../forwarding/retry.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
-import { retry } from '../retry.ts';
 import type { Phases } from './phases.ts';
 
 /** The delay between attempts. */

@@ -2,7 +2,7 @@ import { type Raft, RaftState } from '../../../index.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { encodeEntry } from '../commands/entry.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
-import { runPeriodically } from '../retry.ts';
+import { runPeriodically } from './run-periodically.ts';
 
 const TICK_INTERVAL_MS = 250;
 

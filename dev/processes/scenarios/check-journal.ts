@@ -1,4 +1,4 @@
-import { DEFAULT_TIMEOUT_MS } from '../../../addons/replica/replica-limits.ts';
+import { DEFAULT_TIMEOUT_MS } from '../../../addons/forwarding/call-timeout.ts';
 import { type Line, linesOf } from '../peer/journal.ts';
 
 /** One run of a job, built from its `began` event. */

@@ -1,8 +1,10 @@
-import type { Timeout, TimeoutOptions } from '../../../index.ts';
-import { isAbortSignal } from '../../../internal/abort.ts';
-import { assertOptions } from '../../../internal/checks.ts';
-import { parseTimeout } from '../../../raft/internal.ts';
-import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
+import type { Timeout, TimeoutOptions } from '../../index.ts';
+import { isAbortSignal } from '../../internal/abort.ts';
+import { assertOptions } from '../../internal/checks.ts';
+import { parseTimeout } from '../../raft/internal.ts';
+
+/** The default timeout of a call that needs the leader, in milliseconds. */
+export const DEFAULT_TIMEOUT_MS = 10_000;
 
 /**
  * Validates and copies a call's timeout. A signal without `timeout` keeps the default, because

@@ -2,7 +2,6 @@ import type { Timeout } from '../../index.ts';
 import { abortedBy, onAbort } from '../../internal/abort.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
-import { sleep } from '../../internal/time/wait.ts';
 import { asError, parseTimeout } from '../../raft/internal.ts';
 
 /** The timeout and abort signal that bound a wait. */
@@ -74,21 +73,5 @@ export async function retry<T>(
   } finally {
     isSettled = true;
     pause?.cancel();
-  }
-}
-
-/**
- * Calls `work` now, then `everyMs` after each call finishes, until `closing` is aborted. `work`
- * must not reject.
- */
-export async function runPeriodically(
-  clock: Clock,
-  closing: AbortSignal,
-  everyMs: number,
-  work: () => Promise<unknown>,
-): Promise<void> {
-  while (!closing.aborted) {
-    await work();
-    await sleep(clock, everyMs, closing);
   }
 }
