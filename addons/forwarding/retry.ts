@@ -8,7 +8,7 @@ import { asError, parseTimeout } from '../../raft/internal.ts';
 interface WaitLimit {
   readonly clock: Clock;
   readonly timeout: Timeout;
-  /** Aborted when this replica closes. */
+  /** Aborted when this server closes. */
   readonly closing: AbortSignal;
   /** The prefix of the timeout message, such as "the read was not confirmed". */
   readonly failure: string;
@@ -16,7 +16,7 @@ interface WaitLimit {
 
 /**
  * Runs `work` with a deadline. Rejects with `ERR_TIMEOUT` on timeout, with `ERR_ABORTED` if the
- * caller aborts, and with the close reason if this replica closes.
+ * caller aborts, and with the close reason if this server closes.
  *
  * @param causeOf returns the cause of a timeout, if known
  */
@@ -48,26 +48,35 @@ export async function withDeadline<T>(
   }
 }
 
+/** When to make another attempt. */
+interface RetryPolicy {
+  readonly everyMs: number;
+  /** Receives each failed attempt's error. If it returns false, the call rejects with that error. */
+  readonly mayRetry?: (error: Error) => boolean;
+}
+
 /**
  * Calls `attempt` until it succeeds, waiting `everyMs` between calls. Rejects as {@link withDeadline}
  * does; a timeout includes the last attempt's error.
  */
 export async function retry<T>(
-  limit: WaitLimit & { readonly everyMs: number },
+  limit: WaitLimit & RetryPolicy,
   attempt: () => Promise<T>,
 ): Promise<T> {
   let last: Error | null = null;
   let pause: TimerHandle | undefined;
   let isSettled = false;
-  const run = async (resolve: (value: T) => void): Promise<void> => {
+  const run = async (resolve: (value: T) => void, reject: (error: Error) => void) => {
     try {
       resolve(await attempt());
     } catch (error) {
       last = asError(error);
-      if (!isSettled) pause = limit.clock.setTimer(limit.everyMs, () => void run(resolve));
+      if (isSettled) return;
+      if (limit.mayRetry?.(last) === false) reject(last);
+      else pause = limit.clock.setTimer(limit.everyMs, () => void run(resolve, reject));
     }
   };
-  const succeeded = () => new Promise<T>((resolve) => void run(resolve));
+  const succeeded = () => new Promise<T>((resolve, reject) => void run(resolve, reject));
   try {
     return await withDeadline(limit, succeeded, () => last);
   } finally {

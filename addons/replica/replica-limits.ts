@@ -1,4 +1,5 @@
 import type { RequestLimits } from '../admin/protocol/request-server.ts';
+import { WINDOW_LIMITS, type WindowLimits } from '../forwarding/send-window.ts';
 
 const MIB = 1024 * 1024;
 
@@ -7,15 +8,7 @@ const MIB = 1024 * 1024;
  * Production replicas use {@link REPLICA_LIMITS}; the simulator uses smaller values so that short
  * runs exercise those paths.
  */
-export interface ReplicaLimits extends RequestLimits {
-  /** Commands that have been sent but not yet applied. */
-  readonly inFlightCommands: number;
-  /** The total size of in-flight commands. A single command may exceed it. */
-  readonly inFlightBytes: number;
-  /** Commands queued for sending. */
-  readonly waitingCommands: number;
-  /** The total size of queued commands. */
-  readonly waitingBytes: number;
+export interface ReplicaLimits extends RequestLimits, WindowLimits {
   /** Diskless workers per cluster. Each connects to the leader and receives every entry. */
   readonly workers: number;
   /** Growth of a diskless worker's in-memory log that triggers a snapshot. */
@@ -28,10 +21,7 @@ export interface ReplicaLimits extends RequestLimits {
 
 /** The limits of every replica outside the simulator. */
 export const REPLICA_LIMITS: ReplicaLimits = Object.freeze({
-  inFlightCommands: 1024,
-  inFlightBytes: 4 * MIB,
-  waitingCommands: 65_536,
-  waitingBytes: 256 * MIB,
+  ...WINDOW_LIMITS,
   workers: 200,
   workerLogBytes: 16 * 1024 * 1024,
   lockRequests: 65_536,

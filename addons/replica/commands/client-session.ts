@@ -1,12 +1,12 @@
 import type { ServerID } from '../../../index.ts';
 import { bytesEqual } from '../../../internal/bytes.ts';
-import { RaftError } from '../../../internal/raft-error.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { cappedBackoffMs } from '../../../internal/time/backoff.ts';
+import { SendWindow } from '../../forwarding/send-window.ts';
 import { LOCKS } from '../locks/lock-command.ts';
 import { randomName } from '../random-name.ts';
-import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
+import { REPLICA_LIMITS } from '../replica-limits.ts';
 import type { NoopEntry, SessionCommand, SessionEntry } from './entry.ts';
 import type { Session } from './session-table.ts';
 import type { VersionList } from './version-list.ts';
@@ -90,6 +90,7 @@ const MAX_BACKOFF_ROUND = 8;
 /** A command that is queued or in flight. */
 interface PendingCommand {
   readonly command: Command;
+  readonly sizeBytes: number;
   /** True once the command has a sequence number and may be in the log. */
   isSent: boolean;
   /** True once the caller has received an outcome. */
@@ -114,19 +115,15 @@ export class ClientSession {
   readonly #server: ServerID;
   readonly #machines: MachineVersions;
   readonly #random: Random;
-  readonly #limits: ReplicaLimits;
   #id: string;
   #state: 'closed' | 'opening' | 'open' = 'closed';
   /** The ID of this server's current session, according to the local session table. */
   #current = '';
   /** The next sequence number. */
   #next = 1;
-  readonly #unsent = new RingBuffer<PendingCommand>();
-  readonly #urgent = new RingBuffer<PendingCommand>();
-  #unsentBytes = 0;
+  readonly #window: SendWindow<PendingCommand>;
   /** Sent commands, with consecutive sequence numbers up to `#next - 1`. */
   readonly #inFlight = new RingBuffer<PendingCommand>();
-  #inFlightBytes = 0;
   readonly #pending = new Map<Command, PendingCommand>();
   /** Incremented on each retry, so that results of earlier attempts are ignored. */
   #attempt = 1;
@@ -146,7 +143,7 @@ export class ClientSession {
     this.#server = server;
     this.#machines = machines;
     this.#random = random;
-    this.#limits = limits;
+    this.#window = new SendWindow(limits);
     this.#id = randomName(this.#random);
   }
 
@@ -193,23 +190,23 @@ export class ClientSession {
   }
 
   #submit(command: Command): void {
-    const pending = { command, isSent: false, isSettled: false, refusal: null, lastSent: null };
+    const pending = {
+      command,
+      sizeBytes: command.data.length,
+      isSent: false,
+      isSettled: false,
+      refusal: null,
+      lastSent: null,
+    };
     this.#pending.set(command, pending);
-    const { waitingCommands, waitingBytes } = this.#limits;
-    const isFull = this.#unsent.length >= waitingCommands || this.#unsentBytes >= waitingBytes;
     // Locks have their own limit: a burst of writes must not make a renewal or release fail.
-    if (isFull && command.machine !== LOCKS) {
-      const limit = `${waitingCommands} commands or ${waitingBytes} bytes`;
-      const text = `the command queue is full (limit: ${limit}); retry later`;
-      const error = new RaftError('ERR_RESOURCE_EXHAUSTED', text);
+    const error = command.machine === LOCKS ? null : this.#window.overflowError();
+    if (error !== null) {
       this.#settle(pending, { kind: 'not-applied', error });
       return;
     }
-    if (command.isUrgent === true) this.#urgent.push(pending);
-    else {
-      this.#unsent.push(pending);
-      this.#unsentBytes += command.data.length;
-    }
+    if (command.isUrgent === true) this.#window.pushUrgent(pending);
+    else this.#window.push(pending);
     this.#send([]);
   }
 
@@ -217,7 +214,7 @@ export class ClientSession {
     const pending = this.#pending.get(command);
     if (pending === undefined) return;
     this.#settle(pending, pending.isSent ? UNKNOWN : { kind: 'not-applied', error: null });
-    while (this.#unsent.at(0)?.isSettled === true) this.#takeUnsent();
+    this.#window.dropSettled();
   }
 
   /** Resends all in-flight commands, followed by as many queued ones as fit. */
@@ -254,30 +251,15 @@ export class ClientSession {
         machines: this.#machines.supportedVersions,
       });
     }
-    while (this.#state === 'open' && this.#hasCapacity()) {
-      const pending = this.#urgent.shift() ?? this.#takeUnsent();
+    while (this.#state === 'open') {
+      const pending = this.#window.take();
       if (pending === undefined) break;
-      if (pending.isSettled) continue;
       pending.isSent = true;
       this.#inFlight.push(pending);
-      this.#inFlightBytes += pending.command.data.length;
       entries.push(this.#buildEntry(pending, this.#next));
       this.#next += 1;
     }
     if (entries.length > 0) this.#effects.push({ kind: 'send', attempt: this.#attempt, entries });
-  }
-
-  #takeUnsent(): PendingCommand | undefined {
-    const pending = this.#unsent.shift();
-    this.#unsentBytes -= pending?.command.data.length ?? 0;
-    return pending;
-  }
-
-  #hasCapacity(): boolean {
-    const { inFlightCommands, inFlightBytes } = this.#limits;
-    if (this.#inFlight.length >= inFlightCommands) return false;
-    if (this.#inFlightBytes >= inFlightBytes) return false;
-    return true;
   }
 
   /**
@@ -421,7 +403,8 @@ export class ClientSession {
   }
 
   #dropOldest(): void {
-    this.#inFlightBytes -= this.#inFlight.shift()?.command.data.length ?? 0;
+    const pending = this.#inFlight.shift();
+    if (pending !== undefined) this.#window.finish(pending);
   }
 
   #settle(pending: PendingCommand, outcome: CommandOutcome): void {

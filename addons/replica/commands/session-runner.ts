@@ -8,6 +8,7 @@ import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { resolvesWithin } from '../../../internal/time/wait.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { asError, commandSizeError, parseTimeout } from '../../../raft/internal.ts';
+import { notApplied, unknownOutcome } from '../../forwarding/outcome-errors.ts';
 import type {
   ClientSession,
   Command,
@@ -212,13 +213,3 @@ const lostSession = new RaftError(
   'ERR_SESSION_LOST',
   'this replica installed a snapshot or was removed while the command was in flight',
 );
-
-function notApplied(cause: Error): RaftError {
-  const text = `the command was not applied: ${cause.message}`;
-  return new RaftError('ERR_NOT_APPLIED', text, { cause });
-}
-
-function unknownOutcome(cause: Error): RaftError {
-  const text = `the command may have been applied, or may still be: ${cause.message}`;
-  return new RaftError('ERR_OUTCOME_UNKNOWN', text, { cause });
-}

@@ -7,8 +7,11 @@ import {
 } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
+import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { truncateErrorText } from '../../admin/protocol/frames.ts';
 import { RequestClient } from '../../admin/protocol/request-client.ts';
+import { requireLeader, withLivenessCheck } from '../../forwarding/leader.ts';
+import { SharedReads } from '../../forwarding/shared-reads.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import type { LocalNode } from '../local-node.ts';
 import {
@@ -38,8 +41,6 @@ const IDENTIFY_TIMEOUT_MS = 1000;
 const READ_TIMEOUT_MS = 6000;
 const PROPOSE_TIMEOUT_MS = 10_000;
 const ADMIT_TIMEOUT_MS = 60_000;
-/** How often the leader's liveness is checked during a slow request. */
-const LIVENESS_INTERVAL_MS = 1000;
 const NO_RESPONSE_HINT =
   'If it uses TLS, set the tls option here too. Is it a Go server, or not a replica?';
 
@@ -62,8 +63,10 @@ export class PeerRequests {
   readonly #options: PeerRequestsOptions;
   readonly #client: RequestClient;
   readonly #node: Readonly<LocalNode>;
-  /** The request that all reads of this tick share. */
-  #reading: Promise<number> | null = null;
+  readonly #reads = new SharedReads({
+    request: () => this.#requestReadIndex(),
+    defer: runMicrotask,
+  });
 
   constructor(options: PeerRequestsOptions) {
     this.#options = options;
@@ -157,11 +160,7 @@ export class PeerRequests {
 
   /** Returns the index for a linearizable read. All calls in one tick share a request. */
   readIndex(): Promise<number> {
-    this.#reading ??= Promise.resolve().then(() => {
-      this.#reading = null;
-      return this.#requestReadIndex();
-    });
-    return this.#reading;
+    return this.#reads.readIndex();
   }
 
   /** Returns the leader's `Jobs.pendingTick`. */
@@ -196,32 +195,18 @@ export class PeerRequests {
     return this.#sendToLeader({ ...leader, id }, kind, [applicant], ADMIT_TIMEOUT_MS);
   }
 
-  /**
-   * Sends a potentially slow request, and checks every second that the leader is alive.
-   *
-   * If the leader's host loses power after receiving the request, nothing closes the connection,
-   * and the request would wait for its full timeout. The check uses the same connection with a
-   * short timeout. If it gets no response, the client closes the connection, which also fails the
-   * request.
-   */
-  async #sendToLeader(
+  /** Sends a potentially slow request, and checks every second that the leader is alive. */
+  #sendToLeader(
     leader: Target,
     kind: RequestKind,
     items: readonly unknown[],
     timeoutMs: number,
   ): Promise<unknown> {
-    let isSettled = false;
-    const ping = (): void => void this.identify(leader.address, leader).then(wait, wait);
-    const wait = (): void => {
-      if (!isSettled) timer = this.#options.clock.setTimer(LIVENESS_INTERVAL_MS, ping);
-    };
-    let timer = this.#options.clock.setTimer(LIVENESS_INTERVAL_MS, ping);
-    try {
-      return await this.#send(leader, kind, items, timeoutMs);
-    } finally {
-      isSettled = true;
-      timer.cancel();
-    }
+    return withLivenessCheck(
+      this.#options.clock,
+      () => this.identify(leader.address, leader),
+      () => this.#send(leader, kind, items, timeoutMs),
+    );
   }
 
   async #requestReadIndex(): Promise<number> {
@@ -232,9 +217,7 @@ export class PeerRequests {
   }
 
   #leader(): Member {
-    const leader = this.#node.raft?.leaderWithID();
-    if (leader !== undefined && leader.address !== '') return leader;
-    throw new RaftError('ERR_NO_LEADER', this.#options.phases.waitingFor ?? NO_KNOWN_LEADER);
+    return requireLeader(this.#node.raft, this.#options.phases.waitingFor ?? NO_KNOWN_LEADER);
   }
 
   /** Returns the local duties if this replica is the leader, or `null` if an RPC is needed. */
