@@ -5,7 +5,7 @@ import type { Transferable } from 'node:worker_threads';
 import { assertOptions, describe, throwInvalid } from '../internal/checks.ts';
 import { assertNotBundled } from '../internal/files/platform.ts';
 import { isPlainObject } from '../internal/type-guards.ts';
-import { integerInRange, optional } from '../internal/validators.ts';
+import { assertBoolean, integerInRange, optional } from '../internal/validators.ts';
 import { wrapError } from '../raft/errors.ts';
 import type { FSMModule } from './fsm-module.ts';
 
@@ -22,6 +22,17 @@ export interface WorkerThreadOptions {
    * overrides this option. Default: Node's limit for worker threads.
    */
   readonly maxHeapMiB?: number;
+}
+
+/** Options for `withSnapshotWorker`. */
+export interface SnapshotWorkerOptions extends WorkerThreadOptions {
+  /**
+   * Once per run, the node encodes the live FSM on the main thread, with commands paused, to check
+   * that the worker thread rebuilds the same state. Set this to false to skip that pause for a
+   * state of 1 MiB or more. An FSM that behaves differently in the worker thread then stores wrong
+   * snapshots without an error. Default: true.
+   */
+  readonly verifyLargeState?: boolean;
 }
 
 /**
@@ -49,12 +60,18 @@ export function parseSnapshotWorkerArguments(
   module: unknown,
   argument: unknown,
   options: unknown,
-): { readonly source: FSMModule; readonly maxHeapMiB: number | undefined } {
+): {
+  readonly source: FSMModule;
+  readonly maxHeapMiB: number | undefined;
+  readonly verifyLargeState: boolean;
+} {
   const source = { url: moduleURL(module), argumentJSON: toLosslessJSON(argument) };
-  const given = assertOptions('options', options, ['maxHeapMiB']);
+  const given = assertOptions('options', options, ['maxHeapMiB', 'verifyLargeState']);
   const maxHeapMiB = assertHeapLimit('maxHeapMiB', given.maxHeapMiB);
+  const verifyLargeState =
+    optional(assertBoolean)('verifyLargeState', given.verifyLargeState) ?? true;
   assertNotBundled();
-  return { source, maxHeapMiB };
+  return { source, maxHeapMiB, verifyLargeState };
 }
 
 /** Throws like {@link parseSnapshotWorkerArguments}. */

@@ -8,7 +8,7 @@
  * @packageDocumentation
  */
 
-export type { WorkerFSMOptions, WorkerThreadOptions } from './arguments.ts';
+export type { SnapshotWorkerOptions, WorkerFSMOptions, WorkerThreadOptions } from './arguments.ts';
 export { withSnapshotWorker } from './with-snapshot-worker.ts';
 export {
   type CallableMethods,

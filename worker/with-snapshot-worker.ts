@@ -5,7 +5,7 @@ import { performStep, wrapError } from '../raft/errors.ts';
 import { declareCapabilities } from '../raft/fsm-capabilities.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 import { watchSnapshotCalls } from '../raft/ports/unisolated-snapshots.ts';
-import { parseSnapshotWorkerArguments, type WorkerThreadOptions } from './arguments.ts';
+import { parseSnapshotWorkerArguments, type SnapshotWorkerOptions } from './arguments.ts';
 import { importModule } from './fsm-module.ts';
 import type { ThreadTasks } from './protocol.ts';
 import { FSM_METHODS, WorkerBuilder } from './worker-builder.ts';
@@ -23,7 +23,8 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
  * For each snapshot (§7 of the paper, §5.1 of the thesis), the worker creates a second FSM, restores
  * the previous snapshot, replays the log and calls the FSM's own `snapshot` and `persist`. The
  * snapshot format does not change. If a build fails, the node logs a warning and snapshots the live
- * FSM on the main thread instead.
+ * FSM on the main thread instead. Once per run, it also encodes the live FSM to verify a build; see
+ * {@link SnapshotWorkerOptions.verifyLargeState}.
  *
  * Add wrappers inside the module's factory. A proxy, a copy or a `typedFSM` of the result fails at
  * startup with `ERR_INVALID_ARGUMENT`. If you delegate to the result from another object, or replace
@@ -39,7 +40,7 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
  * @param module the URL or absolute path of a module whose default export is a function that returns
  *   a new FSM, or a promise of one. Both threads import it during this call
  * @param argument a JSON value; every call of the factory receives a copy
- * @param options limits for the worker thread
+ * @param options the thread's heap limit, and whether to verify a large state
  * @returns the live FSM. Rejects with `ERR_INVALID_ARGUMENT` for an invalid parameter, with
  *   `ERR_SNAPSHOT_WORKER` if the thread cannot start or the module does not provide an in-memory FSM
  *   in both threads, and with `ERR_UNSUPPORTED_PLATFORM` if quorate is bundled
@@ -58,9 +59,13 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
 export async function withSnapshotWorker<T extends FSM = FSM>(
   module: URL | string,
   argument?: unknown,
-  options: WorkerThreadOptions = {},
+  options: SnapshotWorkerOptions = {},
 ): Promise<T> {
-  const { source, maxHeapMiB } = parseSnapshotWorkerArguments(module, argument, options);
+  const { source, maxHeapMiB, verifyLargeState } = parseSnapshotWorkerArguments(
+    module,
+    argument,
+    options,
+  );
   const failure = `failed to create an FSM from ${source.url}`;
   const fsm = await performStep('ERR_SNAPSHOT_WORKER', failure, async () => {
     const createFSM = await importModule<T>(source);
@@ -77,7 +82,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
     await thread.terminate();
     throw wrapError('ERR_SNAPSHOT_WORKER', `${failure} in the worker thread`, error);
   }
-  declareCapabilities(fsm, { builder: new WorkerBuilder(thread, fsm) });
+  declareCapabilities(fsm, { builder: new WorkerBuilder(thread, fsm, { verifyLargeState }) });
   unusedThreads.register(fsm, thread, thread);
   // The registry retains the thread, and the stack trace of a stopped thread's failure can retain
   // the FSM, which would then never be collected.

@@ -6,6 +6,7 @@ import {
   MemoryLimitError,
   type SnapshotBuild,
   type SnapshotBuilder,
+  type VerificationLimits,
 } from '../raft/ports/snapshot-builder.ts';
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
 import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
@@ -19,6 +20,7 @@ export const FSM_METHODS = ['apply', 'applyBatch', 'storeConfiguration', 'snapsh
 
 /** The main thread's side of a snapshot worker: starts builds and serves their requests. */
 export class WorkerBuilder implements SnapshotBuilder {
+  readonly verification: Partial<VerificationLimits>;
   readonly #thread: WorkerThread<ThreadTasks>;
   readonly #fsm: FSM;
   readonly #originalMethods: ReadonlyMap<string, unknown>;
@@ -28,7 +30,12 @@ export class WorkerBuilder implements SnapshotBuilder {
    * @param thread has already loaded the FSM module
    * @param fsm the live FSM, before the application has had access to it
    */
-  constructor(thread: WorkerThread<ThreadTasks>, fsm: FSM) {
+  constructor(
+    thread: WorkerThread<ThreadTasks>,
+    fsm: FSM,
+    verification: Partial<VerificationLimits>,
+  ) {
+    this.verification = verification;
     this.#thread = thread;
     this.#fsm = fsm;
     this.#originalMethods = new Map(FSM_METHODS.map((name) => [name, Reflect.get(fsm, name)]));

@@ -69,7 +69,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
   },
   'quorate/worker': {
     'The FSM in a thread': 'newWorkerFSM WorkerFSM WorkerFSMOptions CallableMethods',
-    'Snapshots in a thread': 'withSnapshotWorker WorkerThreadOptions',
+    'Snapshots in a thread': 'withSnapshotWorker SnapshotWorkerOptions WorkerThreadOptions',
   },
   'quorate/observer': {
     Observability: 'newObserver Observer',

@@ -31,6 +31,8 @@ export interface VerificationLimits {
   readonly maxInputBytes: number;
   /** One build is verified after this many commands, even if no snapshot is due. */
   readonly firstCheckCommands: number;
+  /** Verifies one build of each run whatever its size, before any build is stored. */
+  readonly verifyLargeState: boolean;
 }
 
 /** The failure of a builder that was stopped to keep the process within its memory limit. */
@@ -50,8 +52,8 @@ export class MemoryLimitError extends Error {
 export interface SnapshotBuilder {
   /** The reason why the builder is permanently unavailable, or `null` if it can build. */
   readonly failure: Error | null;
-  /** Replaces the default limits, in tests and in the simulator. */
-  readonly verification?: VerificationLimits;
+  /** Overrides the default limits. */
+  readonly verification?: Partial<VerificationLimits>;
   /**
    * Writes a snapshot to `build.sink`. Called for one build at a time. Rejects with a
    * `SnapshotStoreError` if the sink fails.

@@ -8,7 +8,9 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import { type Log, LogType } from '../../ports/log.ts';
+import type { VerificationLimits } from '../../ports/snapshot-builder.ts';
 import { BUILD_DIFFERS } from '../../runtime/snapshot/build-verifier.ts';
+import { DigestSink } from '../../runtime/snapshot/digest-sink.ts';
 
 const MIB = 1024 * 1024;
 
@@ -34,8 +36,8 @@ function paddedBy(padding: () => number): typeof ListFSM {
   };
 }
 
-async function singleNode(FSM = ListFSM) {
-  const builder = new TestBuilder(FSM);
+async function singleNode(FSM = ListFSM, verification: Partial<VerificationLimits> = {}) {
+  const builder = Object.assign(new TestBuilder(FSM), { verification });
   const cluster = await startWithLeader(1, { fsm: builder.fsm });
   await applyMany(cluster, cluster.leader, 2);
   const apply = (command: string) => cluster.time.result(cluster.raft.apply(utf8(command)));
@@ -201,6 +203,111 @@ describe('verification', () => {
     expect(await leader.snaps.list()).toEqual([]);
     expect(complaints(leader)).toEqual([]);
     expect(raft.status().snapshotWorkerFailure).toBeNull();
+  });
+});
+
+describe.each([
+  ['large entries', ListFSM, 'x'.repeat(MIB)],
+  ['a large encoding', paddedBy(() => 5 * MIB), 'x'],
+])('verification of a state with %s', (_, FSM, command) => {
+  async function largeNode(verification?: Partial<VerificationLimits>) {
+    const node = await singleNode(FSM, verification);
+    await node.apply(command);
+    return node;
+  }
+
+  it('detects a difference before the first snapshot is stored', async () => {
+    const { leader, live, snapshot } = await largeNode();
+    live.applied[0] = 'X';
+    await snapshot();
+    expect(await storedState(leader)).toEqual(live.applied);
+    expect(leader.lines).toContain(`error: ${BUILD_DIFFERS}`);
+  });
+
+  it('detects a difference after 100 commands', async () => {
+    const node = await largeNode();
+    node.live.applied[0] = 'X';
+    await applyMany(node, node.leader, 97);
+    await node.time.until(() => node.raft.status().snapshotWorkerFailure !== null);
+    expect(await node.leader.snaps.list()).toEqual([]);
+  });
+
+  it.each(['snapshot', 'check'])('encodes the live FSM once if the %s is first', async (first) => {
+    const node = await largeNode();
+    if (first === 'snapshot') await node.snapshot();
+    await applyMany(node, node.leader, 100);
+    await node.snapshot();
+    expect(await storedState(node.leader)).toEqual(node.live.applied);
+    expect(node.live.released).toBe(1);
+    expect(complaints(node.leader)).toEqual([]);
+  });
+
+  it('repeats a verification whose build failed', async () => {
+    const { leader, builder, live, apply, snapshot } = await largeNode();
+    builder.afterBuild = () => Promise.reject(new Error('no luck'));
+    await snapshot();
+    builder.afterBuild = () => {};
+    await apply('x');
+    live.applied[0] = 'X';
+    await snapshot();
+    expect(leader.lines).toContain(`error: ${BUILD_DIFFERS}`);
+  });
+
+  it('stores the build unverified if verifyLargeState is false', async () => {
+    const { leader, live, snapshot } = await largeNode({ verifyLargeState: false });
+    live.applied[0] = 'X';
+    await snapshot();
+    expect(await storedState(leader)).toEqual(['0', '1', command]);
+  });
+});
+
+describe('verification of a large state', () => {
+  const LARGE = { maxInputBytes: 0 };
+
+  it('does not count a build that replayed no commands', async () => {
+    const builder = Object.assign(new TestBuilder(), { verification: LARGE });
+    const { time, leader, raft } = await startWithLeader(1, { fsm: builder.fsm });
+    await time.result(raft.restore(backupMeta(5), Readable.from([utf8('["r"]')])));
+    for (let round = 0; round < 2; round += 1) {
+      await time.result(raft.barrier());
+      await time.result(raft.snapshot());
+    }
+    expect(builder.fsm.released).toBe(1);
+    await time.result(raft.apply(utf8('x')));
+    builder.fsm.applied[1] = 'X';
+    await time.result(raft.snapshot());
+    expect(await storedState(leader)).toEqual(['r', 'X']);
+  });
+
+  it('lets a restore interrupt the live encoding', async () => {
+    const { time, leader, raft, live } = await singleNode(ListFSM, LARGE);
+    let isStarted = false;
+    live.snapshot = () => ({
+      async persist(sink) {
+        for (isStarted = true; ; await sink.write(utf8(' '))) {
+          await new Promise<void>((resolve) => time.clock.setTimer(10, resolve));
+        }
+      },
+      release() {},
+    });
+    const canceled = raft.snapshot();
+    await time.until(() => isStarted);
+    await time.result(raft.restore(backupMeta(5), Readable.from([utf8('["r"]')])));
+    expect(await time.error(canceled)).toMatchObject({ code: 'ERR_SNAPSHOT_CANCELLED' });
+    expect(complaints(leader)).toEqual([]);
+  });
+
+  it('keeps only a digest, which does not depend on the writes', async () => {
+    const digest = async (...chunks: string[]) => {
+      const sink = new DigestSink(3);
+      for (const chunk of chunks) await sink.write(utf8(chunk));
+      return sink;
+    };
+    const large = await digest('ab', 'cd');
+    expect([large.chunks, large.bytes()]).toEqual([[], null]);
+    expect(large.equals(await digest('a', 'bcd'))).toBe(true);
+    expect(large.equals(await digest('xb', 'cd'))).toBe(false);
+    expect((await digest('a', 'bc')).bytes()).toEqual(utf8('abc'));
   });
 });
 

@@ -4,7 +4,7 @@ import type { Logger } from '../../../../internal/log/logger.ts';
 import { asError, ErrRaftShutdown } from '../../../../raft/errors.ts';
 import type { SnapshotBuild } from '../../../../raft/ports/snapshot-builder.ts';
 import { BUILD_DIFFERS, NOT_VERIFIED } from '../../../../raft/runtime/snapshot/build-verifier.ts';
-import { MemorySink } from '../../../../raft/runtime/snapshot/persist.ts';
+import { DigestSink } from '../../../../raft/runtime/snapshot/digest-sink.ts';
 import { BUILD_FAILED } from '../../../../raft/runtime/snapshot/snapshot-loop.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 
@@ -32,7 +32,7 @@ const DISK_ERROR = /EIO|ENOSPC/;
 
 /** True if the node compares the data in `sink` with its live FSM. */
 export function isVerified(sink: SnapshotBuild['sink']): boolean {
-  return sink instanceof MemorySink;
+  return sink instanceof DigestSink;
 }
 
 /**
@@ -49,6 +49,8 @@ export class BuildMonitor {
   /** The signal of the last build that returned a wrong snapshot. */
   #wrongBuild: AbortSignal | null = null;
   #mismatch: unknown = null;
+  /** True once a verified build has finished. */
+  #mayStore = false;
 
   constructor(node: SimNode, record: (event: BuildEvent) => void) {
     this.#node = node;
@@ -67,6 +69,12 @@ export class BuildMonitor {
   returnsWrongSnapshot({ signal }: SnapshotBuild): void {
     this.#wrongBuild = signal;
     this.#record('build omits a command');
+  }
+
+  /** Checks that a build for the store comes after a verification. */
+  requireVerification({ sink }: SnapshotBuild): void {
+    if (isVerified(sink) || this.#mayStore) return;
+    this.#violated('wrong-builds-are-detected', 'stores a build before it has verified one');
   }
 
   /** Records that the live FSM was restored, which invalidates a running build. */
@@ -95,6 +103,7 @@ export class BuildMonitor {
     const removeAbortListener = onAbort(signal, () => this.#record(this.#cancellation(signal)));
     try {
       await run();
+      this.#mayStore ||= isVerified(sink) && !signal.aborted;
     } catch (error) {
       this.#latest.error = error;
       throw error;

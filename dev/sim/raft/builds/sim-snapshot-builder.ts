@@ -21,7 +21,7 @@ const FAILURE_PROBABILITY = 0.03;
 const THREAD_DEATH_PROBABILITY = 0.003;
 /** Per verified build. Nothing can detect a wrong build that is not verified. */
 const WRONG_BUILD_PROBABILITY = 0.05;
-/** A process verifies no builds, only its early ones, or all of them. */
+/** A process finds no builds cheap to verify, only its early ones, or all of them. */
 const MAX_VERIFIED_BYTES = [0, 0, 500, 1_000_000] as const;
 const FIRST_CHECK_COMMANDS = [1, 10, 40] as const;
 
@@ -44,6 +44,7 @@ export class SimSnapshotBuilder implements SnapshotBuilder {
     this.verification = {
       maxInputBytes: oneOf(random, MAX_VERIFIED_BYTES),
       firstCheckCommands: oneOf(random, FIRST_CHECK_COMMANDS),
+      verifyLargeState: random.next() < 0.5,
     };
   }
 
@@ -52,6 +53,7 @@ export class SimSnapshotBuilder implements SnapshotBuilder {
   }
 
   build(build: SnapshotBuild): Promise<void> {
+    if (this.verification.verifyLargeState) this.#monitor.requireVerification(build);
     return this.#monitor.watch(build, async () => {
       const FSM = this.#node.profile.batchingFSM ? BatchingSimFSM : SimFSM;
       // The checker must not see these states, or it would accept them as the result of the log.
