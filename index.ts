@@ -58,6 +58,7 @@ export { type Clock, systemClock, type TimerHandle } from './internal/time/clock
 export { Timestamp } from './internal/time/timestamp.ts';
 export { newObserver, Observer } from './observer/observer.ts';
 export { bootstrapCluster, hasExistingState } from './raft/bootstrap.ts';
+export * as errors from './raft/call-errors.ts';
 export {
   type Config,
   defaultConfig,
@@ -79,23 +80,11 @@ export {
 } from './raft/configuration.ts';
 export { decodeConfiguration, encodeConfiguration } from './raft/configuration-codec.ts';
 export {
-  ErrAbortedByRestore,
-  ErrCantBootstrap,
-  ErrEnqueueTimeout,
-  ErrIncompatibleLogStore,
   ErrKeyNotFound,
-  ErrLeader,
-  ErrLeadershipLost,
-  ErrLeadershipTransferInProgress,
   ErrLogNotFound,
-  ErrNothingNewToSnapshot,
-  ErrNotLeader,
-  ErrNotVoter,
   ErrPipelineReplicationNotSupported,
   ErrPipelineShutdown,
-  ErrRaftShutdown,
   ErrTransportShutdown,
-  ErrUnsupportedProtocol,
 } from './raft/errors.ts';
 export type {
   ApplyFuture,

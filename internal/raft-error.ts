@@ -1,3 +1,5 @@
+import { isError } from './type-guards.ts';
+
 /**
  * Why a call failed or a node stopped: the `code` of a {@link RaftError}.
  * `docs/reference/errors.md` explains each one.
@@ -155,23 +157,20 @@ export type RaftErrorCode =
   | 'ERR_TEST_CLUSTER';
 
 /**
- * The error class used by quorate. Compare the exported error constants by identity, as in Go, or
- * match on the stable `code`. Errors shared with hashicorp/raft keep its messages, so log-based
- * alerts continue to work. `cause` holds the underlying error, if any.
- *
- * All callers share the exported constants. Wrap one with `new Error(message, { cause })` before it
- * leaves a request handler, because web frameworks and error reporters write to errors.
+ * The error class used by quorate. Match on the stable `code`, or on a class in {@link errors}.
+ * Every failed call gets its own error. Errors shared with hashicorp/raft keep its messages, so
+ * log-based alerts continue to work. `cause` holds the underlying error, if any.
  *
  * Custom stores may throw it too: use `ERR_STORE_CORRUPT` to report corrupt data to the node.
  *
  * @example
  * ```ts
- * import { ErrNotLeader, RaftError } from 'quorate';
+ * import { errors, RaftError } from 'quorate';
  *
  * function mayRetry(error: unknown): boolean {
  *   return error instanceof RaftError && error.code === 'ERR_NOT_LEADER';
  * }
- * console.log(mayRetry(ErrNotLeader)); // true
+ * console.log(mayRetry(new errors.ErrNotLeader())); // true
  * ```
  */
 export class RaftError extends Error {
@@ -188,6 +187,19 @@ export class RaftError extends Error {
   constructor(code: RaftErrorCode, message: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;
+  }
+
+  /** @internal The code that a class in `errors` matches. */
+  static readonly matchedCode?: RaftErrorCode;
+
+  /** @internal Also matches errors from another copy of the package, such as one that Jest loaded. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    // biome-ignore-start lint/complexity/noThisInStatic: subclasses inherit this method
+    if (Function.prototype[Symbol.hasInstance].call(this, value)) return true;
+    if (!(isError(value) && value.name === 'RaftError' && 'code' in value)) return false;
+    if (this === RaftError) return true;
+    return Object.hasOwn(this, 'matchedCode') && value.code === this.matchedCode;
+    // biome-ignore-end lint/complexity/noThisInStatic: see above
   }
 }
 

@@ -58,7 +58,7 @@ describe('bootstrapCluster', () => {
     const { node, store } = emptyNode();
     await bootstrap(node);
     const { writes } = store;
-    await expect(bootstrap(node, voters('a'))).rejects.toBe(ErrCantBootstrap);
+    await expect(bootstrap(node, voters('a'))).rejects.toEqual(ErrCantBootstrap);
     expect(store.writes).toEqual(writes);
   });
 

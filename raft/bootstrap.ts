@@ -1,11 +1,12 @@
 import { ZERO_TIME } from '../internal/time/timestamp.ts';
 import { paced } from '../internal/time/turn-budget.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
+import { ErrCantBootstrap } from './call-errors.ts';
 import { type Config, validateConfig } from './config.ts';
 import type { ConfigurationInput } from './configuration.ts';
 import { checkConfiguration } from './configuration.ts';
 import { configurationProposal } from './core/membership/configuration-entries.ts';
-import { ErrCantBootstrap, performStep } from './errors.ts';
+import { performStep } from './errors.ts';
 import type { LogStore, MaybePromise } from './ports/log.ts';
 import type { SnapshotStore } from './ports/snapshot.ts';
 import {
@@ -108,7 +109,7 @@ async function bootstrapStores(
   const hasState = await step('failed to check for existing state', () =>
     storesHaveState(logs, stable, snaps),
   );
-  if (hasState) throw ErrCantBootstrap;
+  if (hasState) throw new ErrCantBootstrap();
   await step('failed to save current term', () => stable.setUint64(KEY_CURRENT_TERM, 1));
   const proposal = configurationProposal(members, trans, conf.protocolVersion < 3);
   await step('failed to append configuration entry to log', () =>

@@ -6,7 +6,6 @@ const { asError, isKeyNotFound } = errors;
 
 /** hashicorp's error messages. */
 const texts: Record<string, string> = {
-  ErrLeader: 'node is the leader',
   ErrNotLeader: 'node is not the leader',
   ErrNotVoter: 'node is not a voter',
   ErrLeadershipLost: 'leadership lost while committing log',

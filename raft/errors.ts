@@ -1,103 +1,48 @@
 import { asError } from '../internal/checks.ts';
+import { sentinel, sentinelCode } from '../internal/own-error.ts';
 import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
 import { QUORATE } from '../internal/text.ts';
 import { isError } from '../internal/type-guards.ts';
+import * as errors from './call-errors.ts';
 
-/** The original code of each sentinel error. See {@link codeOf}. */
-const sentinelCodes = new Map<unknown, RaftErrorCode>();
-
-/**
- * Creates an error that all callers share and compare by identity. It must not be frozen, because
- * loggers and frameworks write to the errors that they handle.
- */
-function sentinel(code: RaftErrorCode, message: string): RaftError {
-  const error = new RaftError(code, message);
-  // The captured frames would point at the import of this module, not at the call that failed.
-  error.stack = `${error.name}: ${message}`;
-  sentinelCodes.set(error, code);
-  return error;
-}
-
-/** The operation is not allowed on the leader. Go: `ErrLeader`. */
-export const ErrLeader = sentinel('ERR_LEADER', 'node is the leader');
-/** Only the leader can do this; see `leaderWithID()`. Nothing was appended. Go: `ErrNotLeader`. */
-export const ErrNotLeader = sentinel('ERR_NOT_LEADER', 'node is not the leader');
-/** The node is not a voter in the configuration. Go: `ErrNotVoter`. */
-export const ErrNotVoter = sentinel('ERR_NOT_VOTER', 'node is not a voter');
-/**
- * The node lost leadership while the entry was in flight; it may still commit. Go:
- * `ErrLeadershipLost`.
- */
-export const ErrLeadershipLost = sentinel(
-  'ERR_LEADERSHIP_LOST',
-  'leadership lost while committing log',
-);
-/**
- * A user restore replaced the state while the entry was queued or in flight. Go:
- * `ErrAbortedByRestore`.
- */
-export const ErrAbortedByRestore = sentinel(
-  'ERR_ABORTED_BY_RESTORE',
-  'snapshot restored while committing log',
-);
-/** The node has been shut down. Go: `ErrRaftShutdown`. */
-export const ErrRaftShutdown = sentinel('ERR_RAFT_SHUTDOWN', 'raft is already shutdown');
-/**
- * The operation waited too long in the queue, or the queue is full; nothing was appended. Go:
- * `ErrEnqueueTimeout`.
- */
-export const ErrEnqueueTimeout = sentinel('ERR_ENQUEUE_TIMEOUT', 'timed out enqueuing operation');
-/**
- * No command was applied since the node started, so there is nothing to snapshot.
- * Go: `ErrNothingNewToSnapshot`.
- */
-export const ErrNothingNewToSnapshot = sentinel(
-  'ERR_NOTHING_NEW_TO_SNAPSHOT',
-  'nothing new to snapshot',
-);
-/** The protocol version does not support the operation. Go: `ErrUnsupportedProtocol`. */
-export const ErrUnsupportedProtocol = sentinel(
-  'ERR_UNSUPPORTED_PROTOCOL',
-  'operation not supported with current protocol version',
-);
-/** The node already has state, so it cannot be bootstrapped. Go: `ErrCantBootstrap`. */
-export const ErrCantBootstrap = sentinel(
-  'ERR_CANT_BOOTSTRAP',
-  'bootstrap only works on new clusters',
-);
-/**
- * A leadership transfer is in progress. Nothing was appended, so it is safe to retry.
- * Go: `ErrLeadershipTransferInProgress`.
- */
+// The node fails requests with these shared instances, and a future gives its caller a new one.
+// Test the result of a future with `instanceof`, never by identity.
+export const ErrNotLeader = sentinel(() => new errors.ErrNotLeader());
+export const ErrNotVoter = sentinel(() => new errors.ErrNotVoter());
+export const ErrLeadershipLost = sentinel(() => new errors.ErrLeadershipLost());
+export const ErrAbortedByRestore = sentinel(() => new errors.ErrAbortedByRestore());
+export const ErrRaftShutdown = sentinel(() => new errors.ErrRaftShutdown());
+export const ErrEnqueueTimeout = sentinel(() => new errors.ErrEnqueueTimeout());
+export const ErrNothingNewToSnapshot = sentinel(() => new errors.ErrNothingNewToSnapshot());
+export const ErrUnsupportedProtocol = sentinel(() => new errors.ErrUnsupportedProtocol());
+export const ErrCantBootstrap = sentinel(() => new errors.ErrCantBootstrap());
 export const ErrLeadershipTransferInProgress = sentinel(
-  'ERR_LEADERSHIP_TRANSFER_IN_PROGRESS',
-  'leadership transfer in progress',
+  () => new errors.ErrLeadershipTransferInProgress(),
 );
+export const ErrIncompatibleLogStore = sentinel(() => new errors.ErrIncompatibleLogStore());
+
+// Custom stores and transports throw these, and the node compares them by identity.
+
 /** The transport was closed. Go: `ErrTransportShutdown`. */
-export const ErrTransportShutdown = sentinel('ERR_TRANSPORT_SHUTDOWN', 'transport shutdown');
-/** The pipeline was closed. Go: `ErrPipelineShutdown`. */
-export const ErrPipelineShutdown = sentinel('ERR_PIPELINE_SHUTDOWN', 'append pipeline closed');
-/** The entry is not in the log store. Go: `ErrLogNotFound`. */
-export const ErrLogNotFound = sentinel('ERR_LOG_NOT_FOUND', 'log not found');
-/**
- * `Config.restoreCommittedLogs` is set, but the log store does not track the commit index. Go:
- * `ErrIncompatibleLogStore`, added after v1.7.3.
- */
-export const ErrIncompatibleLogStore = sentinel(
-  'ERR_INCOMPATIBLE_LOG_STORE',
-  'log store does not implement some required methods or malformed',
+export const ErrTransportShutdown = sentinel(
+  () => new RaftError('ERR_TRANSPORT_SHUTDOWN', 'transport shutdown'),
 );
+/** The pipeline was closed. Go: `ErrPipelineShutdown`. */
+export const ErrPipelineShutdown = sentinel(
+  () => new RaftError('ERR_PIPELINE_SHUTDOWN', 'append pipeline closed'),
+);
+/** The entry is not in the log store. Go: `ErrLogNotFound`. */
+export const ErrLogNotFound = sentinel(() => new RaftError('ERR_LOG_NOT_FOUND', 'log not found'));
 /**
  * The transport does not support pipelines; replication sends one request at a time. Go:
  * `ErrPipelineReplicationNotSupported`.
  */
 export const ErrPipelineReplicationNotSupported = sentinel(
-  'ERR_PIPELINE_REPLICATION_NOT_SUPPORTED',
-  'pipeline replication not supported',
+  () =>
+    new RaftError('ERR_PIPELINE_REPLICATION_NOT_SUPPORTED', 'pipeline replication not supported'),
 );
-
 /** The key is not in the stable store. Throwing this is optional (Go: "not found"). */
-export const ErrKeyNotFound = sentinel('ERR_KEY_NOT_FOUND', 'not found');
+export const ErrKeyNotFound = sentinel(() => new RaftError('ERR_KEY_NOT_FOUND', 'not found'));
 
 /** True if the error reports a missing key. A store may return a zero value instead. */
 export function isKeyNotFound(error: unknown): boolean {
@@ -131,7 +76,7 @@ export { asError };
  * even if the application has overwritten the property, for example with a gRPC status.
  */
 export function codeOf(error: unknown): string {
-  return sentinelCodes.get(error) ?? (isError(error) && 'code' in error ? String(error.code) : '');
+  return sentinelCode(error) ?? (isError(error) && 'code' in error ? String(error.code) : '');
 }
 
 /** The Node.js error codes that the library checks for. */
@@ -149,7 +94,7 @@ export function hasCode(error: unknown, code: RaftErrorCode | SystemErrorCode): 
 export function hasCause(error: unknown, codes: readonly string[]): boolean {
   if (!isError(error)) return false;
   // A sentinel has no cause, unless the application attached one while handling another failure.
-  if (sentinelCodes.has(error)) return codes.includes(codeOf(error));
+  if (sentinelCode(error) !== undefined) return codes.includes(codeOf(error));
   const parts: unknown[] = 'errors' in error && Array.isArray(error.errors) ? error.errors : [];
   if (parts.length > 0) return parts.every((part) => hasCause(part, codes));
   return codes.includes(codeOf(error)) || hasCause(error.cause, codes);

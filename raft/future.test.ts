@@ -1,8 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { Configuration } from './configuration.ts';
 import { EntryFuture, KnownConfiguration, SettableFuture } from './future.ts';
 
-const failure = new Error('failed');
+let failure: Error;
+beforeEach(() => {
+  failure = new Error('failed');
+});
 
 describe('a future', () => {
   // Go: TestDeferFutureSuccess

@@ -1,4 +1,5 @@
-import type { CodedError } from '../internal/raft-error.ts';
+import { ownError } from '../internal/own-error.ts';
+import { type CodedError, RaftError } from '../internal/raft-error.ts';
 import { onNextTurn, rejectNextTurn, type TurnSource } from '../internal/time/next-turn.ts';
 import { yieldIfDue } from '../internal/time/turn-budget.ts';
 import type { Configuration } from './configuration.ts';
@@ -74,6 +75,23 @@ function notDone(): Error {
   return new Error('the future is not done; await it or its error() first');
 }
 
+/** The errors of other classes that a caller has received. */
+const passedOn = new WeakSet<Error>();
+
+/**
+ * An error of another class, such as one from a custom store, cannot be copied. It is passed on
+ * unchanged once, and is the `cause` for any further call that it fails.
+ */
+function errorForOneCall(error: Error): Error {
+  if (error instanceof RaftError) return ownError(error);
+  if (passedOn.has(error)) {
+    const wrapper = new Error(error.message, { cause: error });
+    return Object.assign(wrapper, 'code' in error ? { code: error.code } : {});
+  }
+  passedOn.add(error);
+  return error;
+}
+
 /**
  * What keeps a loop over a successful call from starving the event loop: the future when it
  * delivers its result, or the operation, which waits for the next turn when necessary.
@@ -88,6 +106,7 @@ export class SettableFuture<T> implements IndexFuture<T> {
   #state: 'pending' | 'done' | 'failed' = 'pending';
   #value: T | undefined;
   #error: Error | null = null;
+  #ownError: Error | undefined;
   #index = 0;
   #firstCallback: (() => void) | undefined;
   /** Additional callbacks. Most futures have only one, so the array is allocated lazily. */
@@ -166,7 +185,10 @@ export class SettableFuture<T> implements IndexFuture<T> {
    * in microtasks, and block timers and I/O.
    */
   #deliverFailure(deliver: (error: Error) => void, error: Error): void {
-    onNextTurn(this.#clock, () => deliver(error));
+    onNextTurn(this.#clock, () => {
+      this.#ownError ??= errorForOneCall(error);
+      deliver(this.#ownError);
+    });
   }
 
   /**

@@ -9,6 +9,7 @@ export { readStoppedLog } from './access.ts';
 export { BatchApplyError, isEntryName, nameOfEntry } from './apply-failure.ts';
 export { assertServerName, checkComponents, SYNC_METHODS } from './arguments.ts';
 export { storesHaveState } from './bootstrap.ts';
+export * as errors from './call-errors.ts';
 export { clockOf, loggerOf } from './config.ts';
 export {
   hasVote,
@@ -29,7 +30,6 @@ export {
   asError,
   CORRUPTION_ADVICE,
   codeOf,
-  ErrNotLeader,
   hasCause,
   hasCode,
   wrapError,

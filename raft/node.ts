@@ -1,7 +1,5 @@
 import type { Channel } from '../internal/channel.ts';
 import type { CodedError } from '../internal/raft-error.ts';
-import type { ReloadableConfig } from './config.ts';
-import type { ConfigurationInput, ServerAddress, ServerID } from './configuration.ts';
 import type {
   ErrAbortedByRestore,
   ErrCantBootstrap,
@@ -13,7 +11,9 @@ import type {
   ErrNotVoter,
   ErrRaftShutdown,
   ErrUnsupportedProtocol,
-} from './errors.ts';
+} from './call-errors.ts';
+import type { ReloadableConfig } from './config.ts';
+import type { ConfigurationInput, ServerAddress, ServerID } from './configuration.ts';
 import type {
   ApplyFuture,
   ConfigurationFuture,
@@ -469,14 +469,15 @@ export interface RaftNode {
 
   /**
    * Resolves when the node has stopped: with the {@link RaftNode.fatal} error after a failure, or
-   * with `null` after `shutdown()`. Never rejects. No Go equivalent.
+   * with the result of `shutdown().error()`, which is `null` after a clean shutdown. Never rejects.
+   * No Go equivalent.
    *
    * A leader that removes itself also stops, with `null`, unless `shutdownOnRemove` is false. A
    * removed follower keeps running, so this promise stays pending.
    *
-   * All background work has finished when it resolves, unless shutdown timed out after 10 seconds.
-   * If a write hangs, it therefore resolves 10 seconds after `Config.diskTimeout` expires, or after
-   * 70 seconds by default.
+   * `null` means that all background work has finished. Shutdown waits 10 seconds for that work, and
+   * then reports `ERR_SHUTDOWN_INCOMPLETE`. If a write hangs, this promise therefore resolves 10
+   * seconds after `Config.diskTimeout` expires, or after 70 seconds by default.
    */
   readonly stopped: Promise<CodedError | null>;
 }

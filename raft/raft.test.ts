@@ -57,7 +57,7 @@ describe('starting and stopping', () => {
       raft.bootstrapCluster(new Configuration()),
       raft.snapshot(),
     ];
-    for (const future of rejected) expect(await time.error(future)).toBe(ErrRaftShutdown);
+    for (const future of rejected) expect(await time.error(future)).toEqual(ErrRaftShutdown);
     const late = raft.apply(utf8('x'));
     await time.error(late);
     expect(late.outcome()).toBe('not-applied');
@@ -82,7 +82,7 @@ describe('starting and stopping', () => {
     const leader = await nodes.leader();
     leader.raft.apply(utf8('test'));
     await nodes.waitForConvergence(1);
-    await expect(bootstrap()).rejects.toBe(ErrCantBootstrap);
+    await expect(bootstrap()).rejects.toEqual(ErrCantBootstrap);
     await nodes.close();
   });
 
@@ -96,7 +96,7 @@ describe('starting and stopping', () => {
       { suffrage: ServerSuffrage.Voter, id: 'b', address: 'b:1' },
     ];
     const bootstrap = raft.bootstrapCluster(new Configuration(servers));
-    expect(await nodes.time.error(bootstrap)).toBe(ErrNotVoter);
+    expect(await nodes.time.error(bootstrap)).toEqual(ErrNotVoter);
     expect(await hasExistingState(node.store, node.store, node.snaps)).toBe(false);
     await nodes.close();
   });
@@ -220,7 +220,7 @@ describe('applying', () => {
     const patient = raft.apply(utf8('patient'), 5000);
     const hasty = raft.apply(utf8('hasty'), 100);
     const before = time.scheduler.nowMs;
-    expect(await time.error(hasty)).toBe(ErrEnqueueTimeout);
+    expect(await time.error(hasty)).toEqual(ErrEnqueueTimeout);
     expect(time.scheduler.nowMs - before).toBeLessThan(150);
     expect(hasty.outcome()).toBe('not-applied');
     gate.open();
@@ -271,7 +271,7 @@ describe('losing the leader or a follower', () => {
     const lost = leader.raft.apply(utf8('lost'));
     const next = await nodes.leader(others);
     expect(next.raft.currentTerm()).toBeGreaterThan(oldTerm);
-    expect(await time.error(lost)).toBe(ErrLeadershipLost);
+    expect(await time.error(lost)).toEqual(ErrLeadershipLost);
     expect(lost.outcome()).toBe('unknown');
     await time.result(next.raft.apply(utf8('apply')));
     nodes.connect();
@@ -298,7 +298,7 @@ describe('losing the leader or a follower', () => {
     for (const { raft: node } of [leader, ...others]) {
       expect(node.leaderWithID()).toEqual({ address: '', id: '' });
     }
-    expect(await time.error(raft.verifyLeader())).toBe(ErrNotLeader);
+    expect(await time.error(raft.verifyLeader())).toEqual(ErrNotLeader);
     await nodes.close();
   });
 

@@ -18,7 +18,7 @@ import { ROOT } from '../dev/root.ts';
 import {
   Configuration,
   defaultConfig,
-  ErrRaftShutdown,
+  errors,
   newRaft,
   type Raft,
   type SnapshotStore,
@@ -158,7 +158,7 @@ it('terminates a busy thread at shutdown and removes the partial snapshot', asyn
   const { raft, fallbacks } = await start(await fileStore());
   const { error } = await stuckSnapshot(raft, 'spins');
   await raft.shutdown();
-  expect(await error).toBe(ErrRaftShutdown);
+  expect(await error).toBeInstanceOf(errors.ErrRaftShutdown);
   expect(await readdir(join(directory, 'snapshots'))).toEqual([]);
   expect(fallbacks()).toEqual([]);
 });
@@ -194,7 +194,7 @@ it('stops the thread near the memory limit, and shuts down before the fallback',
   expect(raft.status().snapshotWorkerFailure).toMatchObject({ summary: cause, detail: cause });
   await raft.apply(Buffer.from('x'));
   await raft.shutdown();
-  expect(await error).toBe(ErrRaftShutdown);
+  expect(await error).toBeInstanceOf(errors.ErrRaftShutdown);
   expect(await readdir(join(directory, 'snapshots'))).toEqual([]);
 });
 

@@ -375,7 +375,7 @@ describe('a thread that fails', () => {
       for (;;) await fsm.call('seen');
     };
     await expect(read()).rejects.toMatchObject({ code: 'ERR_FSM_WORKER' });
-    expect(await command.error()).toBe(raft.fatal);
+    expect(await command.error()).toEqual(raft.fatal);
     expect(raft.fatal?.message).toMatch(/thread has stopped: .*code: 7/);
   });
 });

@@ -75,7 +75,7 @@ describe('autopilot', () => {
     autopilot.start();
     await clock.sleep(1);
     expect([autopilot.isRunning(), clock.set.size]).toEqual([false, 0]);
-    await expect(autopilot.addServer(b)).rejects.toBe(ErrNotLeader);
+    await expect(autopilot.addServer(b)).rejects.toEqual(ErrNotLeader);
     raft.gainLeadership();
     await clock.sleep(1);
     expect([autopilot.isRunning(), clock.set.size]).toEqual([true, 1]);

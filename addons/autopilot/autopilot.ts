@@ -16,7 +16,7 @@ import { assertFiniteNumber, assertString } from '../../internal/validators.ts';
 import {
   assertServerName,
   checkComponents,
-  ErrNotLeader,
+  errors,
   RaftState,
   ServerSuffrage,
   serverOf,
@@ -153,7 +153,7 @@ export class Autopilot {
     const address = assertServerName('address', server.address);
     const { raft } = this.#parts;
     const leadership = this.#leadership;
-    if (leadership === null) throw ErrNotLeader;
+    if (leadership === null) throw new errors.ErrNotLeader();
     const now = raft.getConfiguration();
     const configuration = now.configuration();
     const member = serverOf(configuration, id);

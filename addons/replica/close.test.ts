@@ -2,6 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { letsTimersFire } from '../../dev/fixtures/retry-loop.ts';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { rejectedFuture } from '../../raft/future.ts';
 import { RaftState } from '../../raft/state.ts';
 
@@ -53,6 +54,38 @@ describe('closing a replica', () => {
     await replicas.call(a, async ({ raft }) => void raft?.barrier());
     await replicas.until('the replica to stop', () => a.node?.isLive === false, 81_000);
     expect(await a.replica?.stopped).toMatchObject({ code: 'ERR_STORE_TIMEOUT' });
+  });
+
+  it('reports an incomplete shutdown if the disk hangs during close()', async () => {
+    const replicas = new SimulatedReplicas({ seed: 1, ids: ['a'], machine: () => new Register() });
+    const a = replicas.get('a');
+    replicas.start();
+    await replicas.allReady();
+    a.disk.nextFault = 'hang';
+    await replicas.call(a, async ({ raft }) => void raft?.barrier());
+    await replicas.run(100);
+    await replicas.call(a, async (node) => void node.close());
+    await replicas.until('the replica to stop', () => a.node?.isLive === false, 30_000);
+    expect(await a.replica?.stopped).toMatchObject({ code: 'ERR_SHUTDOWN_INCOMPLETE' });
+    expect(await a.replica?.raft?.stopped).toMatchObject({ code: 'ERR_SHUTDOWN_INCOMPLETE' });
+  });
+
+  it('gives each failed call its own error, except what a callback throws', async () => {
+    const replicas = await startCluster();
+    const a = replicas.get('a');
+    const { replica } = a;
+    if (replica === null) throw new Error('expected a running replica');
+    const calls = [() => replica.apply('x'), () => replica.sync(), () => replica.lock('x')];
+    await replicas.call(a, async () => {
+      const own = new RaftError('ERR_TIMEOUT', 'thrown by the job');
+      await expect(replica.once('job', () => Promise.reject(own))).rejects.toBe(own);
+      await replica.close();
+      for (const call of calls) {
+        const [first, second] = await Promise.all([1, 2].map(() => call().catch((error) => error)));
+        expect(second).toEqual(first);
+        expect(second).not.toBe(first);
+      }
+    });
   });
 
   it('transfers leadership before closing', async () => {

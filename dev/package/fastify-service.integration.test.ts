@@ -6,8 +6,7 @@ import Fastify from 'fastify';
 import {
   Channel,
   defaultConfig,
-  ErrNotLeader,
-  ErrRaftShutdown,
+  errors,
   type FSM,
   newRaft,
   type Observation,
@@ -61,7 +60,8 @@ async function increment(raft: Raft): Promise<unknown> {
       return await raft.apply(Buffer.from('increment'));
     } catch (error) {
       const isElecting =
-        error === ErrNotLeader && ['', raft.status().id].includes(raft.leaderWithID().id);
+        error instanceof errors.ErrNotLeader &&
+        ['', raft.status().id].includes(raft.leaderWithID().id);
       if (!isElecting || Date.now() > deadlineMs) throw error;
     }
   }
@@ -87,7 +87,7 @@ async function startService(id: string, directory: string, transport: Transport)
   app.post('/count', async () => ({ count: await increment(raft) }));
   app.setErrorHandler((error, request, reply) => {
     request.log.error({ err: error, token: request.headers.authorization }, 'write failed');
-    return reply.code(error === ErrNotLeader ? 503 : 500).send(error);
+    return reply.code(error instanceof errors.ErrNotLeader ? 503 : 500).send(error);
   });
   app.addHook('onClose', async () => {
     await raft.shutdown();
@@ -139,5 +139,5 @@ it('logs errors, retries, observes the leader and shuts down in a Fastify servic
 
   await Promise.all([a.app.close(), b.app.close()]);
   expect(await Promise.all([a.raft.stopped, b.raft.stopped])).toEqual([null, null]);
-  await expect(increment(a.raft)).rejects.toBe(ErrRaftShutdown);
+  await expect(increment(a.raft)).rejects.toBeInstanceOf(errors.ErrRaftShutdown);
 });

@@ -12,7 +12,7 @@ import {
   bootstrapCluster,
   Configuration,
   defaultConfig,
-  ErrRaftShutdown,
+  errors,
   type FSM,
   newRaft,
   Raft,
@@ -106,7 +106,7 @@ async function checkReplica(data: string): Promise<void> {
   const { raft } = replica;
   await replica.close();
   assert.ok(raft instanceof Raft);
-  await assert.rejects(raft.barrier(0), (error) => error === ErrRaftShutdown);
+  await assert.rejects(raft.barrier(0), (error) => error instanceof errors.ErrRaftShutdown);
   assert.throws(() => durableMap(''), RaftError);
   assert.throws(() => durableMap(''), { stack: /at throwInvalid .*\n +at durableMap / });
   const reloadable = { ...raft.reloadableConfig(), heartbeatTimeout: -1 };

@@ -81,8 +81,20 @@ class ParityChecker {
   }
 
   error(item: GoError): void {
-    if (this.#exported(item) === undefined) return;
-    const value = this.#view.entries.get(item.from)?.values[item.name];
+    const [name = '', member] = item.name.split('.');
+    const entry = this.#entry(item.go, item.from);
+    let value = entry?.values[name];
+    if (member === undefined) {
+      if (this.#exported(item) === undefined) return;
+    } else {
+      // A class in the `errors` namespace.
+      const { checker } = this.#view;
+      const owner = entry?.symbols.get(name);
+      const alias = owner && checker.tryGetMemberInModuleExports(member, owner);
+      if (alias === undefined) return this.#report(item.go, `${name} has no ${member}`);
+      this.#checkDocComment(item.go, checker.getAliasedSymbol(alias), item.go);
+      value = Reflect.construct(Object(value)[member], []);
+    }
     if (!(value instanceof Error)) this.#report(item.go, 'is not an Error');
     else if (value.message !== item.text) {
       this.#report(item.go, `has message "${value.message}", expected "${item.text}"`);

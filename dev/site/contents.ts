@@ -32,7 +32,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
       RestoreReader ClosableReader CountingReader ReadCloserWrapper`,
     Observability: `Observer newObserver Observation* FilterFn *Observation RaftState
       raftStateToString LeaderInfo Channel Logger LogLevel LogFields LineOutput silentLogger`,
-    Errors: 'RaftError RaftErrorCode Err* *Error',
+    Errors: 'errors RaftError RaftErrorCode Err* *Error',
     'Interfaces to implement': `FSM FSMSnapshot *FSM LogStore StableStore SnapshotStore Transport *Store
       *Sink StableWrite *Transport WithClose WithDisconnectHandler WithPeers WithPreVote
       AppendPipeline AppendFuture ServerAddressProvider PeerName SendChannel MaybePromise`,

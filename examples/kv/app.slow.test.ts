@@ -4,7 +4,7 @@ import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { ErrRaftShutdown } from 'quorate';
+import { errors } from 'quorate';
 import { replicatedMap, startReplica } from 'quorate/replica';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
@@ -64,7 +64,7 @@ describe('the key-value store', () => {
     expect(records.has('k')).toBe(false);
   });
 
-  it('wraps a sentinel error before Fastify receives it', async () => {
+  it('gives Fastify a separate error for each failed request', async () => {
     const machine = replicatedMap<string, unknown>();
     const data = await mkdtemp(join(tmpdir(), 'quorate-kv-'));
     const peers = { a: await freeAddress() };
@@ -73,11 +73,13 @@ describe('the key-value store', () => {
     await replica.init();
     await replica.close();
     await rm(data, { recursive: true });
-    const errors: Error[] = [];
+    const seen: Error[] = [];
     const closed = storeApp(replica, machine);
-    closed.addHook('onError', async (_request, _reply, error) => errors.push(error));
+    closed.addHook('onError', async (_request, _reply, error) => seen.push(error));
     await closed.inject({ method: 'POST', url: '/snapshot' });
-    expect(errors[0]?.cause).toBe(ErrRaftShutdown);
+    await closed.inject({ method: 'POST', url: '/snapshot' });
+    expect(seen[0]).toBeInstanceOf(errors.ErrRaftShutdown);
+    expect(seen[1]).not.toBe(seen[0]);
   });
 
   it('accepts any string as a key and any JSON value', async () => {

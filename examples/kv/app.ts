@@ -73,9 +73,7 @@ export function storeApp(
   // Take a snapshot before backing up the data directory: see
   // docs/operations/backup-and-restore.md#back-up-a-data-directory.
   app.post('/snapshot', async () => {
-    const cause = await replica.raft?.snapshot().error();
-    // All requests share sentinel errors, and error handlers write to them, so throw a new one.
-    if (cause) throw new Error(`failed to take a snapshot: ${cause.message}`, { cause });
+    await replica.raft?.snapshot();
   });
 
   return app;

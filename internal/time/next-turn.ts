@@ -1,3 +1,4 @@
+import { ownError } from '../own-error.ts';
 import { type Clock, newMacrotaskScheduler } from './clock.ts';
 
 type Schedule = (resume: () => void) => void;
@@ -32,13 +33,14 @@ export function nextTurn(clock: TurnSource | undefined): Promise<void> {
 }
 
 /**
- * Rejects with `error` in a later turn of the event loop. A caller that retries a failed call
- * would otherwise loop in microtasks, and starve the timers and I/O that could let it succeed.
+ * Rejects with the caller's own copy of `error`, in a later turn of the event loop. A caller that
+ * retries a failed call would otherwise loop in microtasks, and starve the timers and I/O that
+ * could let it succeed.
  */
 export async function rejectNextTurn(
   clock: TurnSource | undefined,
   error: unknown,
 ): Promise<never> {
   await nextTurn(clock);
-  throw error;
+  throw ownError(error);
 }

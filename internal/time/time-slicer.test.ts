@@ -90,7 +90,7 @@ describe.each([true, false])('a snapshot with immutableItems: %s', (immutableIte
     const snapshot = raft.snapshot();
     await time.until(() => source.pages === 3);
     await time.result(raft.shutdown());
-    expect(await snapshot.error()).toBe(ErrRaftShutdown);
+    expect(await snapshot.error()).toEqual(ErrRaftShutdown);
     expect(source.pages).toBe(3);
     expect(source.release).toHaveBeenCalledOnce();
     await time.result(fsm.snapshot().then(persistToBytes));
@@ -126,7 +126,7 @@ it('stops pulling items when a write fails', async () => {
   const write = () => Promise.reject(ErrRaftShutdown);
   const taken = await fsmWith({ snapshot, immutableItems: true }).snapshot();
   const sink = { id: () => 'test', write, async close() {}, async cancel() {} };
-  await expect(taken.persist(sink)).rejects.toBe(ErrRaftShutdown);
+  await expect(taken.persist(sink)).rejects.toEqual(ErrRaftShutdown);
   expect(pulled).toBe(1);
 });
 
@@ -146,7 +146,7 @@ it('applies backpressure during a slow restore and stops on a read error', async
     for (readBytes = 1; readBytes < 20; readBytes += 1) yield bytes.slice(readBytes - 1, readBytes);
     throw ErrRaftShutdown;
   }
-  await expect(fsm.restore(reader())).rejects.toBe(ErrRaftShutdown);
+  await expect(fsm.restore(reader())).rejects.toEqual(ErrRaftShutdown);
   // One format byte, then five bytes per item.
   expect(readAtItem).toEqual([6, 11, 16]);
 });

@@ -88,7 +88,7 @@ describe('shutdown', () => {
       void raft.addNonvoter('z', 'z:1', 0, { unchecked: true }).error();
       void raft.apply(utf8('x')).error();
       // This request first flushes the requests above, which calls the observer.
-      expect(await time.error(request(raft))).toBe(ErrRaftShutdown);
+      expect(await time.error(request(raft))).toEqual(ErrRaftShutdown);
     }
   });
 
@@ -239,7 +239,7 @@ describe('fail-stop behavior', () => {
     await time.until(() => victim.raft.state() === RaftState.Shutdown, 'it has stopped', 61_000);
     expect(victim.raft.fatal?.message).toMatch(how === 'hangs' ? /timed out/ : 'bad');
     const rest = nodes.nodes.filter((node) => node !== victim);
-    expect(await time.error(victim.raft.apply(utf8('y')))).toBe(ErrRaftShutdown);
+    expect(await time.error(victim.raft.apply(utf8('y')))).toEqual(ErrRaftShutdown);
     const next = await nodes.leader(rest);
     expect(await time.error(next.raft.apply(utf8('z')))).toBeNull();
     const error = await time.error(future);
@@ -258,7 +258,7 @@ describe('fail-stop behavior', () => {
     await time.pass(1);
     const apply = raft.apply(utf8('x'));
     expect((await time.error(change))?.message).toMatch('disk is full');
-    expect(await time.error(apply)).toBe(ErrRaftShutdown);
+    expect(await time.error(apply)).toEqual(ErrRaftShutdown);
     expect(apply.outcome()).toBe('not-applied');
     expect(raft.fatal?.message).toMatch('append failed: disk is full');
     await nodes.close();

@@ -245,12 +245,11 @@ export class NodeRunner implements NodeContext {
     if (this.#stopping !== null) return this.#stopping;
     this.#stopping = this.#runInNodeContext(() => this.#stop());
     const end = (): void => this.#ended.resolve(this.#fatal);
-    this.#stopping.then(end, (error: unknown) => {
+    this.#stopping.then(end, (thrown: unknown) => {
+      const error = asError(thrown);
       // Log first, because the application may exit as soon as the node has ended.
-      this.#runGuarded(() =>
-        this.node.logger.error({ error: asError(error) }, 'failed to shut down cleanly'),
-      );
-      end();
+      this.#runGuarded(() => this.node.logger.error({ error }, 'failed to shut down cleanly'));
+      this.#ended.resolve(this.#fatal ?? error);
     });
     return this.#stopping;
   }

@@ -67,8 +67,8 @@ describe.each(['Raft', 'FakeRaft'])('RaftNode contract: %s', (kind) => {
     const next = raft.apply(command);
     expect(await codeOf(future)).toBe('ERR_FSM_APPLY');
     expect(future.outcome()).toBe('unknown');
-    expect(await raft.stopped).toBe(await future.error());
-    expect(raft.fatal).toBe(await future.error());
+    expect(await raft.stopped).toEqual(await future.error());
+    expect(raft.fatal).toBe(await raft.stopped);
     expect(raft.state()).toBe(RaftState.Shutdown);
     expect(await next.error()).not.toBeNull();
     expect(new Set(apply.mock.calls.map(([log]) => log.index)).size).toBe(1);

@@ -3,9 +3,7 @@ import {
   type BatchingFSM,
   type ConfigurationStore,
   defaultConfig,
-  ErrLeadershipLost,
-  ErrNotLeader,
-  ErrRaftShutdown,
+  errors,
   type FSM,
   newRaft,
   type Observation,
@@ -55,8 +53,8 @@ describe('FakeRaft', () => {
     raft.gainLeadership();
     await raft.apply(utf8('a'));
     await raft.shutdown();
-    expect([await next.error(), await never.error()]).toEqual([null, ErrRaftShutdown]);
-    expect(await raft.waitForApplied(4).error()).toBe(ErrRaftShutdown);
+    expect([await next.error(), await never.error()]).toEqual([null, new errors.ErrRaftShutdown()]);
+    expect(await raft.waitForApplied(4).error()).toBeInstanceOf(errors.ErrRaftShutdown);
   });
 
   it('passes commands to an async state machine one at a time', async () => {
@@ -92,11 +90,11 @@ describe('FakeRaft', () => {
     expect([raft.state(), raft.leader()]).toEqual([RaftState.Follower, 'b:1']);
     expect(await raft.leaderCh().receive()).toEqual({ done: false, value: false });
     const rejected = raft.apply(utf8('x'));
-    expect(await rejected.error()).toBe(ErrNotLeader);
+    expect(await rejected.error()).toBeInstanceOf(errors.ErrNotLeader);
     for (const request of [raft.barrier(), raft.verifyLeader(), raft.readIndex()]) {
-      expect(await request.error()).toBe(ErrNotLeader);
+      expect(await request.error()).toBeInstanceOf(errors.ErrNotLeader);
     }
-    expect(await raft.addVoter('c', 'c:1').error()).toBe(ErrNotLeader);
+    expect(await raft.addVoter('c', 'c:1').error()).toBeInstanceOf(errors.ErrNotLeader);
     raft.gainLeadership();
     expect(await raft.leaderCh().receive()).toEqual({ done: false, value: true });
     expect([raft.currentTerm(), raft.leaderWithID()]).toEqual([3, { id: 'a', address: 'a:1' }]);
@@ -117,13 +115,13 @@ describe('FakeRaft', () => {
       restore: () => {},
     };
     for (const [end, error] of [
-      [(raft: FakeRaft) => raft.loseLeadership(), ErrLeadershipLost],
-      [(raft: FakeRaft) => void raft.shutdown(), ErrRaftShutdown],
+      [(raft: FakeRaft) => raft.loseLeadership(), new errors.ErrLeadershipLost()],
+      [(raft: FakeRaft) => void raft.shutdown(), new errors.ErrRaftShutdown()],
     ] as const) {
       const raft = new FakeRaft(slow);
       const future = raft.apply(utf8('x'));
       end(raft);
-      expect(await future.error()).toBe(error);
+      expect(await future.error()).toEqual(error);
     }
     gate.resolve();
   });
@@ -273,7 +271,7 @@ describe('FakeRaft', () => {
     await raft.leadershipTransfer();
     expect(raft.leader()).toBe('b:1');
     const follower = new FakeRaft(new MockFSM(), { isLeader: false });
-    expect(await follower.leadershipTransfer().error()).toBe(ErrNotLeader);
+    expect(await follower.leadershipTransfer().error()).toBeInstanceOf(errors.ErrNotLeader);
   });
 
   it('takes a snapshot that another FakeRaft can restore', async () => {
@@ -304,8 +302,8 @@ describe('FakeRaft', () => {
     const raft = new FakeRaft(new MockFSM());
     await raft.shutdown();
     expect(raft.state()).toBe(RaftState.Shutdown);
-    expect(await raft.apply(utf8('x')).error()).toBe(ErrRaftShutdown);
-    expect(await raft.snapshot().error()).toBe(ErrRaftShutdown);
+    expect(await raft.apply(utf8('x')).error()).toBeInstanceOf(errors.ErrRaftShutdown);
+    expect(await raft.snapshot().error()).toBeInstanceOf(errors.ErrRaftShutdown);
     raft.gainLeadership();
     expect(raft.state()).toBe(RaftState.Shutdown);
     const notifications: boolean[] = [];

@@ -1,9 +1,4 @@
-import {
-  ErrNothingNewToSnapshot,
-  type OpenSnapshot,
-  RaftState,
-  type SnapshotMeta,
-} from '../../../index.ts';
+import { errors, type OpenSnapshot, RaftState, type SnapshotMeta } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
@@ -93,7 +88,7 @@ async function takeSnapshot(target: AdminTarget, index: number | null): Promise<
   if (raft.access.fullSnapshots !== null) return;
   const error = await raft.snapshot().error();
   // No new snapshot is possible now, but the newest one in the store may be new enough.
-  if (error === ErrNothingNewToSnapshot || hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) {
+  if (error instanceof errors.ErrNothingNewToSnapshot || hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) {
     const [newest] = await target.snapshots.list();
     if (newest !== undefined && newest.index >= (index ?? 0)) return;
   }

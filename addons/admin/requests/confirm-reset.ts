@@ -1,4 +1,4 @@
-import { ErrNotLeader, type ServerID, ServerSuffrage } from '../../../index.ts';
+import { errors, type ServerID, ServerSuffrage } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 import { assertNonEmptyString, assertString, objectOf } from '../../../internal/validators.ts';
@@ -64,7 +64,7 @@ export function confirmResetHandler(target: AdminTarget): Handler {
       clock.monotonicMs() < deadlineMs;
     ) {
       const now = target.status();
-      if (now.term !== before.term || now.leader !== now.id) throw ErrNotLeader;
+      if (now.term !== before.term || now.leader !== now.id) throw new errors.ErrNotLeader();
       // A configuration appended after the barrier might never commit.
       hasMajority = now.configurationIndex < index && hasMajorityWithout(id, now, index);
       if (hasMajority && !isResponding(id, now)) return null;

@@ -1,6 +1,5 @@
 import {
-  ErrNotLeader,
-  ErrRaftShutdown,
+  errors,
   type RaftNode,
   RaftState,
   type Server,
@@ -75,7 +74,8 @@ function requireExpectedLeader(target: AdminTarget, expected: ExpectedClusterSta
   const raft = requireNode(target);
   const status = target.status();
   assertClusterID(status, expected.clusterID);
-  if (raft.state() !== RaftState.Leader || status.term !== expected.term) throw ErrNotLeader;
+  if (raft.state() !== RaftState.Leader || status.term !== expected.term)
+    throw new errors.ErrNotLeader();
   if (status.configurationIndex === expected.configurationIndex) return raft;
   const text = `configuration changed since ${expected.configurationIndex}`;
   const latest = `(latest is ${status.configurationIndex})`;
@@ -109,7 +109,7 @@ export function changeHandler(target: AdminTarget, perform = applyMemberChange):
       await perform(change, raft);
     } catch (error) {
       // Unlike `ErrRaftShutdown`, the fatal error would not signal that the outcome is unknown.
-      throw raft.fatal === null ? error : ErrRaftShutdown;
+      throw raft.fatal === null ? error : new errors.ErrRaftShutdown();
     }
     return target.status().members;
   });

@@ -1,4 +1,4 @@
-import { ErrRaftShutdown } from '../../../index.ts';
+import { errors } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 
@@ -68,7 +68,7 @@ export class StreamSlot {
     owner: string,
     make: (isWanted: () => boolean) => Promise<T>,
   ): Promise<T> {
-    if (this.#isClosed) throw ErrRaftShutdown;
+    if (this.#isClosed) throw new errors.ErrRaftShutdown();
     if (this.#held !== null) {
       throw streamError(
         `this server is busy with a backup or restore for ${this.#held.owner}; ` +

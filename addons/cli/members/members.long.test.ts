@@ -10,7 +10,7 @@ import {
 import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger.ts';
 import { until } from '../../../dev/fixtures/real-world.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
-import { ErrLeadershipLost, type Raft } from '../../../index.ts';
+import { errors, type Raft } from '../../../index.ts';
 import { CHANGE_MEMBERS } from '../../admin/requests/members.ts';
 import { Connection } from '../connection.ts';
 import { preconditionOf } from './session.ts';
@@ -182,7 +182,7 @@ describe('cluster changes on Raft nodes', () => {
     const die = async (): Promise<never> => {
       if (isMade) await demote(follower);
       void cluster.stop(leader);
-      throw ErrLeadershipLost;
+      throw new errors.ErrLeadershipLost();
     };
     vi.spyOn(raft, 'demoteVoter').mockImplementation(() => Object(die()));
     const timeout = isMade && isThree ? '2' : '60';

@@ -1,4 +1,4 @@
-import { ErrNothingNewToSnapshot, type Raft } from '../../../index.ts';
+import { errors, type Raft } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { clockOf, hasCode, openState } from '../../../raft/internal.ts';
@@ -39,7 +39,7 @@ export async function takeBackup(options: BackupOptions): Promise<AsyncIterable<
     if (raft.access.fullSnapshots !== null) return raft;
     const error = await raft.snapshot().error();
     // If nothing is new, the snapshot that this process started from contains every write.
-    if (error !== null && error !== ErrNothingNewToSnapshot) throw error;
+    if (error !== null && !(error instanceof errors.ErrNothingNewToSnapshot)) throw error;
     return raft;
   });
   const open = () => openState(access, snapshots, { convert: backupState });

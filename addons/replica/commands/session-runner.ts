@@ -1,4 +1,4 @@
-import { ErrEnqueueTimeout, type Timeout } from '../../../index.ts';
+import { errors, type Timeout } from '../../../index.ts';
 import { abortedBy, onAbort } from '../../../internal/abort.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -164,7 +164,7 @@ export class SessionRunner {
         const { batchIndex, error } = rejection;
         const entry = entries[batchIndex];
         if (entry === undefined || entry.kind === 'open') this.#onFailure(attempt, error);
-        else if (error === ErrEnqueueTimeout) {
+        else if (error instanceof errors.ErrEnqueueTimeout) {
           this.#lastFailure = error;
           this.notify({ kind: 'busy', entry });
         } else this.notify({ kind: 'refused', attempt, number: entry.number, error });

@@ -223,7 +223,8 @@ describe('close', () => {
     void b.jobs.singleton('mails', job(b, 5000), { ttl });
     await cluster.run();
     track(a.runner.close(CLOSED, 10_000));
-    expect(lock.lock?.signal.reason).toBe(CLOSED);
+    expect(lock.lock?.signal.reason).toEqual(CLOSED);
+    expect(lock.lock?.signal.reason).not.toBe(CLOSED);
     lock.release();
     await cluster.run(5100);
     expect(events).toEqual(['a begins', 'a ends', 'b begins', { result: undefined }]);

@@ -3,6 +3,7 @@ import { onAbort } from '../../../internal/abort.ts';
 import { describe } from '../../../internal/checks.ts';
 import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { ownError, thrownByCallback } from '../../../internal/own-error.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Random } from '../../../internal/random.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
@@ -180,7 +181,7 @@ export class LockRunner {
     const callers = [...this.#callers.values()];
     for (const caller of callers) this.#fail(caller, reason);
     for (const { call, running } of callers) {
-      if (call.atClose === 'abort') this.#detached(() => running?.abort(reason));
+      if (call.atClose === 'abort') this.#detached(() => running?.abort(ownError(reason)));
     }
     const all = (what: 'settled' | 'ended') => Promise.all(callers.map((one) => one[what].promise));
     try {
@@ -208,7 +209,7 @@ export class LockRunner {
     this.#timers.clear();
     for (const caller of [...this.#callers.values()]) {
       this.#fail(caller, reason);
-      caller.running?.abort(reason);
+      caller.running?.abort(ownError(reason));
       caller.ended.resolve();
     }
   }
@@ -259,6 +260,8 @@ export class LockRunner {
     caller.running = controller;
     try {
       return await run({ name, mode, token, signal: controller.signal });
+    } catch (error) {
+      throw thrownByCallback(error);
     } finally {
       caller.running = null;
       controller.abort(new RaftError('ERR_LOCK_LOST', `the lock ${describe(name)} was released`));

@@ -1,5 +1,5 @@
 import {
-  ErrEnqueueTimeout,
+  errors,
   RaftState,
   type Server,
   type ServerAddress,
@@ -153,7 +153,7 @@ export class PeerRequests {
     const rejection = parseRejection(await response);
     if (rejection === null) return null;
     if ('busyIndex' in rejection)
-      return { batchIndex: rejection.busyIndex, error: ErrEnqueueTimeout };
+      return { batchIndex: rejection.busyIndex, error: new errors.ErrEnqueueTimeout() };
     const error = new RaftError('ERR_INVALID_COMMAND', truncateErrorText(rejection.message));
     return { batchIndex: rejection.batchIndex, error };
   }

@@ -1,4 +1,4 @@
-import { ErrEnqueueTimeout } from '../../../index.ts';
+import { errors } from '../../../index.ts';
 import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
@@ -104,7 +104,8 @@ export class PeerServer {
       case RequestKind.Propose: {
         const rejection = await duties.propose(parseEntries(items));
         // Not `batchIndex`, which means a permanent rejection.
-        if (rejection?.error === ErrEnqueueTimeout) return { busyIndex: rejection.batchIndex };
+        if (rejection?.error instanceof errors.ErrEnqueueTimeout)
+          return { busyIndex: rejection.batchIndex };
         return (
           rejection && {
             batchIndex: rejection.batchIndex,

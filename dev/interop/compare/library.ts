@@ -7,9 +7,12 @@ import { Faults, faultyStore } from './faults.ts';
 
 /** hashicorp/raft v1.7.3 does not export these. */
 const UNEXPORTED_IN_GO = ['ErrKeyNotFound', 'ErrIncompatibleLogStore'];
-const SENTINELS = Object.entries(quorate).flatMap(([name, error]) =>
-  error instanceof quorate.RaftError && !UNEXPORTED_IN_GO.includes(name) ? [{ name, error }] : [],
-);
+const SENTINELS = Object.entries({ ...quorate, ...quorate.errors }).flatMap(([name, value]) => {
+  const error = name in quorate.errors ? Reflect.construct(Object(value), []) : value;
+  return error instanceof quorate.RaftError && !UNEXPORTED_IN_GO.includes(name)
+    ? [{ name, error }]
+    : [];
+});
 /** The errors that Go does not have, which the documentation identifies by code. */
 const CODES = ['ERR_SERVER_NOT_READY', 'ERR_NO_QUORUM', 'ERR_COMMAND_TOO_LARGE'];
 
@@ -18,7 +21,9 @@ export function describeError(error: unknown): string | null {
   if (error === null) return null;
   if (!(error instanceof Error)) throw new TypeError(`expected an error, got ${String(error)}`);
   if (error instanceof quorate.RaftError && CODES.includes(error.code)) return error.code;
-  return SENTINELS.find((sentinel) => sentinel.error === error)?.name ?? error.message;
+  const { code, message } = Object(error);
+  const known = SENTINELS.find((one) => one.error.code === code && one.error.message === message);
+  return known?.name ?? error.message;
 }
 
 export async function errorOf(call: () => unknown): Promise<string | null> {

@@ -87,9 +87,9 @@ export const replicaLockMutants: readonly Mutant[] = [
     name: 'close-frees-a-running-job',
     title: 'close() releases the lock of a callback that still runs',
     file: 'addons/replica/locks/lock-runner.ts',
-    find: "if (call.atClose === 'abort') this.#detached(() => running?.abort(reason));",
+    find: "if (call.atClose === 'abort') this.#detached(() => running?.abort(ownError(reason)));",
     replace:
-      "if (call.atClose === 'abort') { this.#detached(() => running?.abort(reason)); this.notify({ kind: 'drop', call }); }",
+      "if (call.atClose === 'abort') { this.#detached(() => running?.abort(ownError(reason))); this.notify({ kind: 'drop', call }); }",
     search: 'replicas',
     test: 'addons/replica/locks/jobs.test.ts',
   },

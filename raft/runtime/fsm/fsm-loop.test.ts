@@ -217,7 +217,7 @@ describe('FsmLoop failures', () => {
     expect(fsm.indexes).toEqual([1, 2]);
     const text = /^the state machine failed to apply entry 3@1:\w{8} \(LogCommand, 4 bytes\): no$/;
     expect(fatal.map(({ message }) => message)).toEqual([expect.stringMatching(text)]);
-    await expect(loop.takeSnapshot()).rejects.toBe(ErrRaftShutdown);
+    await expect(loop.takeSnapshot()).rejects.toEqual(ErrRaftShutdown);
     await expect(loop.untilFinished(5)).rejects.toThrow('no');
   });
 
@@ -268,7 +268,7 @@ describe('FsmLoop backpressure', () => {
     fsm.onApply = new Gate().pass;
     const room = loop.applyUpTo(200);
     void loop.stop(ErrRaftShutdown);
-    await expect(room).rejects.toBe(ErrRaftShutdown);
+    await expect(room).rejects.toEqual(ErrRaftShutdown);
   });
 
   it.each([

@@ -198,7 +198,7 @@ describe('FsmLoop.stop', () => {
     const stopped = loop.stop(ErrRaftShutdown).then(() => {
       isStopped = true;
     });
-    for (const wait of [index, taken, restore]) await expect(wait).rejects.toBe(ErrRaftShutdown);
+    for (const wait of [index, taken, restore]) await expect(wait).rejects.toEqual(ErrRaftShutdown);
     await turn();
     expect(isStopped).toBe(false);
     gate.open();

@@ -68,7 +68,7 @@ describe('StoreWriter bulk deletes', () => {
     const dropped = stopping.writer.dropLog();
     await turn();
     stopping.writer.close(ErrRaftShutdown);
-    await expect(stopping.time.result(dropped)).rejects.toBe(ErrRaftShutdown);
+    await expect(stopping.time.result(dropped)).rejects.toEqual(ErrRaftShutdown);
     expect(stopping.store.writes).toHaveLength(1);
   });
 

@@ -303,7 +303,7 @@ describe('StoreWriter.close', () => {
     const second = writer.persistHardState(2, null);
     await turn();
     writer.close(ErrRaftShutdown);
-    await expect(second).rejects.toBe(ErrRaftShutdown);
+    await expect(second).rejects.toEqual(ErrRaftShutdown);
     let isIdle = false;
     const idle = writer.idle().then(() => {
       isIdle = true;
@@ -312,7 +312,7 @@ describe('StoreWriter.close', () => {
     expect(isIdle).toBe(false);
     gate.open();
     await idle;
-    await expect(first).rejects.toBe(ErrRaftShutdown);
+    await expect(first).rejects.toEqual(ErrRaftShutdown);
     expect(store.writes).toEqual(['CurrentTerm=1']);
   });
 

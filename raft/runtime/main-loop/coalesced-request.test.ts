@@ -60,21 +60,21 @@ describe('CoalescedRequest', () => {
     const never = setUp(() => Promise.reject(ErrRaftShutdown));
     const futures = [...never.ask(2)];
     never.node.pendingReplies.settle(1, 7);
-    for (const future of futures) expect(await future.error()).toBe(ErrRaftShutdown);
+    for (const future of futures) expect(await future.error()).toEqual(ErrRaftShutdown);
   });
 
   it('fails all callers and frees their slots when the request fails', async () => {
     const { node, ask: submit } = setUp();
     const futures = submit(2);
     node.pendingReplies.failAll(ErrLeadershipLost);
-    for (const future of futures) expect(await future.error()).toBe(ErrLeadershipLost);
+    for (const future of futures) expect(await future.error()).toEqual(ErrLeadershipLost);
     expect(node.pendingReplies.size).toBe(0);
   });
 
   it('rejects calls after the node has stopped', async () => {
     const { node, ask: submit } = setUp();
     node.isStopped = true;
-    expect(await submit(1)[0]?.error()).toBe(ErrRaftShutdown);
+    expect(await submit(1)[0]?.error()).toEqual(ErrRaftShutdown);
     expect(node.pendingReplies.size).toBe(0);
   });
 });

@@ -126,7 +126,7 @@ describe('linearizable reads', () => {
     const read = raft.readIndex();
     await time.pass(10);
     const shutdown = raft.shutdown();
-    expect(await time.error(read, 10)).toBe(ErrRaftShutdown);
+    expect(await time.error(read, 10)).toEqual(ErrRaftShutdown);
     gate.open();
     expect(await time.error(shutdown)).toBeNull();
   });

@@ -113,7 +113,7 @@ describe('a blocked main loop', () => {
     const start = time.scheduler.nowMs;
     const withTimeout = raft.apply(utf8('hasty'), 100);
     const withoutTimeout = raft.apply(utf8('patient'));
-    expect(await time.error(withTimeout)).toBe(ErrEnqueueTimeout);
+    expect(await time.error(withTimeout)).toEqual(ErrEnqueueTimeout);
     expect([withTimeout.outcome(), time.scheduler.nowMs - start < 150]).toEqual([
       'not-applied',
       true,
@@ -129,7 +129,7 @@ describe('a blocked main loop', () => {
     const withTimeout = raft.apply(utf8('hasty'), 100);
     const later = [raft.verifyLeader(), raft.addNonvoter('y', 'y:1')];
     const read = raft.readIndex(100);
-    expect(await time.error(withTimeout)).toBe(ErrEnqueueTimeout);
+    expect(await time.error(withTimeout)).toEqual(ErrEnqueueTimeout);
     expect((await time.error(read))?.message).toMatch('after 100 ms');
     expect(time.scheduler.nowMs - start).toBeLessThan(150);
     unblock();
@@ -204,7 +204,7 @@ describe('a main loop under heavy RPC load', () => {
     await time.pass(100);
     const start = time.scheduler.nowMs;
     const futures = [raft.apply(utf8('x')), raft.addVoter('b', 'b:1')];
-    for (const future of futures) expect(await time.error(future)).toBe(ErrNotLeader);
+    for (const future of futures) expect(await time.error(future)).toEqual(ErrNotLeader);
     expect(time.scheduler.nowMs - start).toBeLessThan(50);
     await time.pass(200);
     expect(responded.length).toBeGreaterThan(10);

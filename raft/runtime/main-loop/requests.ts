@@ -4,6 +4,7 @@ import { copyEntryData, pooledCopy } from '../../../internal/slab.ts';
 import { resolvesWithin } from '../../../internal/time/wait.ts';
 import { assertString } from '../../../internal/validators.ts';
 import { assertServerName, checkChange, isUnchecked } from '../../arguments.ts';
+import { ErrLeadershipTransferInProgress } from '../../call-errors.ts';
 import { pickReloadable, type ReloadableConfig, validateConfig } from '../../config.ts';
 import {
   type Configuration,
@@ -17,7 +18,6 @@ import type { RequestID } from '../../core/state-parts.ts';
 import {
   ErrAbortedByRestore,
   ErrEnqueueTimeout,
-  ErrLeadershipTransferInProgress,
   ErrRaftShutdown,
   ErrUnsupportedProtocol,
 } from '../../errors.ts';
@@ -206,7 +206,7 @@ export class Requests {
     const { node } = context;
     let error = await this.transfer(null).error();
     // If the user has already started a transfer, wait for it, and try again only if it fails.
-    while (error === ErrLeadershipTransferInProgress) {
+    while (error instanceof ErrLeadershipTransferInProgress) {
       await this.#waitUntil(() => node.leadership?.transfer == null);
       error = node.leadership === null ? null : await this.transfer(null).error();
     }

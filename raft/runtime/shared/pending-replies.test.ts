@@ -85,14 +85,14 @@ describe('PendingReplies at capacity', () => {
     const [first] = waiting;
     const [follower] = firstOf(others, 1);
     for (const rejected of [raft.verifyLeader(), raft.readIndex(), raft.leadershipTransfer()]) {
-      expect(await time.error(rejected, 1)).toBe(ErrEnqueueTimeout);
+      expect(await time.error(rejected, 1)).toEqual(ErrEnqueueTimeout);
     }
     const request = new RequestPreVoteRequest({ rpcHeader: headerOf(follower.id), term: 1 });
     const response = standaloneTransport(nodes).requestPreVote(leader.id, leader.address, request);
     expect(await time.result(response, 5)).toMatchObject({ granted: false });
     await time.until(() => !leader.isLeader, 'it steps down');
-    expect(await first?.error()).toBe(ErrLeadershipLost);
-    expect(await time.error(raft.verifyLeader())).toBe(ErrNotLeader);
+    expect(await first?.error()).toEqual(ErrLeadershipLost);
+    expect(await time.error(raft.verifyLeader())).toEqual(ErrNotLeader);
     await nodes.close();
   });
 });
@@ -134,7 +134,7 @@ describe('InFlightEntries', () => {
     });
     inFlight.failAfter(2, ErrLeadershipLost);
     expect([inFlight.size, inFlight.bytes]).toEqual([2, 2]);
-    expect(await futures[3]?.error()).toBe(ErrLeadershipLost);
+    expect(await futures[3]?.error()).toEqual(ErrLeadershipLost);
     expect(futures[3]?.outcome()).toBe('unknown');
     expect(futures[1]?.isSettled).toBe(false);
     expect(order).toEqual([3, 4]);

@@ -101,7 +101,7 @@ describe('SnapshotLoop.take', () => {
   it('fails if there is nothing new, and succeeds once there is', async () => {
     const { loop, state } = setUp();
     state.index = 0;
-    expect(await loop.take().error()).toBe(ErrNothingNewToSnapshot);
+    expect(await loop.take().error()).toEqual(ErrNothingNewToSnapshot);
     state.index = 1;
     state.configurationIndex = 1;
     expect(await loop.take().error()).toBeNull();
@@ -237,7 +237,7 @@ describe('SnapshotLoop.stop', () => {
       isStopped = true;
     });
     expect([await first.error(), await second.error()]).toEqual([ErrRaftShutdown, ErrRaftShutdown]);
-    expect(await loop.take().error()).toBe(ErrRaftShutdown);
+    expect(await loop.take().error()).toEqual(ErrRaftShutdown);
     await turn();
     expect(isStopped).toBe(false);
     gate.open();

@@ -241,8 +241,8 @@ describe('the read transaction of a full snapshot', () => {
     expect(leader.database.openSnapshots).toBe(3);
     await leader.stop();
     expect(leader.database.openSnapshots).toBe(0);
-    expect(await counted).toBe(ErrRaftShutdown);
-    await expect(servers.bytesOf(unread)).rejects.toBe(ErrRaftShutdown);
+    expect(await counted).toEqual(ErrRaftShutdown);
+    await expect(servers.bytesOf(unread)).rejects.toEqual(ErrRaftShutdown);
     leader.node.lines.length = 0;
     await servers.time.pass(2 * IDLE_TIMEOUT_MS);
     expect([...leader.node.lines, ...leader.database.misuses]).toEqual([]);

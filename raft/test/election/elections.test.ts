@@ -348,7 +348,7 @@ describe('role checks on API calls', () => {
     const { servers } = await cluster.time.result(follower.raft.getConfiguration());
     expect(servers).toHaveLength(3);
     const error = await cluster.time.error(follower.raft.bootstrapCluster(votersOf(cluster)));
-    expect(error).toBe(ErrCantBootstrap);
+    expect(error).toEqual(ErrCantBootstrap);
     await cluster.nodes.close();
   });
 
@@ -363,14 +363,14 @@ describe('role checks on API calls', () => {
     const { servers } = await time.result(candidate.raft.getConfiguration());
     expect(servers).toHaveLength(3);
     const again = candidate.raft.bootstrapCluster(votersOf(cluster));
-    expect(await time.error(again)).toBe(ErrCantBootstrap);
+    expect(await time.error(again)).toEqual(ErrCantBootstrap);
     await nodes.close();
   });
 
   it('reject bootstrapping on a leader', async () => {
     const cluster = await startWithLeader(1);
     const again = cluster.raft.bootstrapCluster(votersOf(cluster));
-    expect(await cluster.time.error(again)).toBe(ErrCantBootstrap);
+    expect(await cluster.time.error(again)).toEqual(ErrCantBootstrap);
     await cluster.nodes.close();
   });
 
@@ -381,7 +381,7 @@ describe('role checks on API calls', () => {
     const errors = await Promise.all(waiting.map((future) => time.error(future, 300)));
     expect(errors).toEqual([ErrLeadershipLost, ErrLeadershipLost, ErrLeadershipLost]);
     await nodes.close();
-    expect(await time.error(raft.verifyLeader())).toBe(ErrRaftShutdown);
+    expect(await time.error(raft.verifyLeader())).toEqual(ErrRaftShutdown);
   });
 });
 

@@ -64,7 +64,11 @@ describe('a leadership transfer', () => {
   // Go: TestRaft_LeadershipTransferWithWrites, TestRaft_LeadershipTransferWithSevenNodes
   it('succeeds during writes in a seven-server cluster', async () => {
     const { nodes, time, raft, target } = await cluster(7);
-    const allowed = new Set<Error | null>([null, ErrNotLeader, ErrLeadershipTransferInProgress]);
+    const allowed = new Set([
+      undefined,
+      ErrNotLeader.message,
+      ErrLeadershipTransferInProgress.message,
+    ]);
     const errors: (Error | null)[] = [];
     const write = (): void => {
       const leader = nodes.nodes.find((node) => node.isLeader);
@@ -80,7 +84,7 @@ describe('a leadership transfer', () => {
     await expectLeader(nodes, target);
     await time.pass(100);
     expect(errors.length).toBeGreaterThan(20);
-    expect(errors.filter((error) => !allowed.has(error)).map(String)).toEqual([]);
+    expect(errors.filter((error) => !allowed.has(error?.message)).map(String)).toEqual([]);
     await nodes.close();
   });
 
@@ -127,7 +131,7 @@ describe('a leadership transfer', () => {
       raft.leadershipTransferToServer(target.id, target.address),
     ];
     for (const future of rejected) {
-      expect(await time.error(future)).toBe(ErrLeadershipTransferInProgress);
+      expect(await time.error(future)).toEqual(ErrLeadershipTransferInProgress);
     }
     for (const future of [raft.verifyLeader(), raft.getConfiguration(), raft.snapshot()]) {
       expect(await time.error(future)).toBeNull();
@@ -155,14 +159,14 @@ describe('a leadership transfer', () => {
   it('is rejected immediately on a follower or a stopped node', async () => {
     const { nodes, time, raft, target, leader } = await cluster(3);
     const other = target.raft;
-    expect(await time.error(other.leadershipTransfer())).toBe(ErrNotLeader);
+    expect(await time.error(other.leadershipTransfer())).toEqual(ErrNotLeader);
     const toItself = other.leadershipTransferToServer(target.id, target.address);
     expect((await time.error(toItself))?.message).toBe('cannot transfer leadership to itself');
     expect(target.lines.at(-1)).toBe('info: cannot transfer leadership to itself');
     await nodes.close();
-    expect(await time.error(raft.leadershipTransfer())).toBe(ErrRaftShutdown);
+    expect(await time.error(raft.leadershipTransfer())).toEqual(ErrRaftShutdown);
     const late = raft.leadershipTransferToServer(target.id, target.address);
-    expect(await time.error(late)).toBe(ErrRaftShutdown);
+    expect(await time.error(late)).toEqual(ErrRaftShutdown);
     expect(leader.isLeader).toBe(false);
   });
 

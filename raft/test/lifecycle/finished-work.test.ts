@@ -68,7 +68,7 @@ describe('snapshot()', () => {
     const { nodes, time, raft, store } = await startWithBlockedDeletes();
     store.onWrite = (what) =>
       what.startsWith('delete') ? Promise.reject(new Error('EIO')) : undefined;
-    expect(await time.error(raft.snapshot())).toBe(ErrRaftShutdown);
+    expect(await time.error(raft.snapshot())).toEqual(ErrRaftShutdown);
     expect(raft.fatal?.message).toBe('compactLog failed: EIO');
     await nodes.close();
   });
@@ -78,7 +78,7 @@ describe('snapshot()', () => {
     const snapshot = raft.snapshot();
     await time.until(() => disk.waiting > 0);
     expect(await errorAfter(time, disk, raft.shutdown())).toBeNull();
-    expect(await time.error(snapshot)).toBe(ErrRaftShutdown);
+    expect(await time.error(snapshot)).toEqual(ErrRaftShutdown);
     expect(store.firstIndex()).toBe(5);
   });
 });

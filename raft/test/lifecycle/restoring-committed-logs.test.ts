@@ -143,7 +143,7 @@ describe('a node with restoreCommittedLogs', () => {
 
   it('requires a commit-tracking log store', async () => {
     const node = new TestCluster().add({ config });
-    await expect(node.start()).rejects.toBe(ErrIncompatibleLogStore);
+    await expect(node.start()).rejects.toEqual(ErrIncompatibleLogStore);
     expect(node.lines).toContain(
       'warn: restore committed logs enabled but log store does not support it',
     );

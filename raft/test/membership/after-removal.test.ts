@@ -10,11 +10,11 @@ it('keeps a removed follower running, and stops a removed leader', async () => {
   await time.pass(5000);
   expect(follower.raft.state()).toBe(RaftState.Follower);
   expect(follower.raft.leaderWithID()).toEqual({ id: '', address: '' });
-  expect(await time.error(follower.raft.barrier())).toBe(ErrNotLeader);
+  expect(await time.error(follower.raft.barrier())).toEqual(ErrNotLeader);
 
   await time.result(raft.removeServer(leader.id));
   expect(await time.result(raft.stopped)).toBeNull();
-  expect(await time.error(raft.barrier())).toBe(ErrRaftShutdown);
+  expect(await time.error(raft.barrier())).toEqual(ErrRaftShutdown);
   expect(await time.error(raft.waitForApplied(1))).toBeNull();
   await nodes.close();
 });

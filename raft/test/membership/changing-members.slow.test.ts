@@ -104,7 +104,7 @@ describe('a cluster undergoing membership changes', () => {
       const { nodes, time, leader, raft, others } = await startWithLeader(3);
       nodes.isolate(leader);
       const changed = raft[change](leader.id, 0, { unchecked: true });
-      expect(await time.error(changed)).toBe(ErrLeadershipLost);
+      expect(await time.error(changed)).toEqual(ErrLeadershipLost);
       const next = await nodes.leader(others);
       await time.result(next.raft.apply(utf8('afterward')));
       nodes.connect();

@@ -120,7 +120,7 @@ describe('a membership change', () => {
   it('is rejected on a follower', async () => {
     const { nodes, time, others } = await cluster(3);
     const [other] = others;
-    expect(await time.error(other?.raft.addVoter('z', 'z:1') ?? fail())).toBe(ErrNotLeader);
+    expect(await time.error(other?.raft.addVoter('z', 'z:1') ?? fail())).toEqual(ErrNotLeader);
     await nodes.close();
   });
 
@@ -136,7 +136,7 @@ describe('a membership change', () => {
     const stuck = raft.addNonvoter('z', 'z:1');
     await time.pass(10);
     const before = time.scheduler.nowMs;
-    expect(await time.error(raft.addNonvoter('y', 'y:1', 0, 100))).toBe(ErrEnqueueTimeout);
+    expect(await time.error(raft.addNonvoter('y', 'y:1', 0, 100))).toEqual(ErrEnqueueTimeout);
     expect(time.scheduler.nowMs - before).toBeLessThan(150);
     for (let i = 0; i < 10; i += 1) {
       release();
@@ -151,8 +151,8 @@ describe('a membership change', () => {
     nodes.isolate(...others);
     const first = raft.addNonvoter('y', 'y:1');
     const second = raft.addNonvoter('z', 'z:1', 0, 5);
-    expect(await time.error(second)).toBe(ErrEnqueueTimeout);
-    expect(await time.error(first)).toBe(ErrLeadershipLost);
+    expect(await time.error(second)).toEqual(ErrEnqueueTimeout);
+    expect(await time.error(first)).toEqual(ErrLeadershipLost);
     await nodes.close();
   });
 });
@@ -215,7 +215,7 @@ describe('an accepted membership change', () => {
     expect(raft.getConfiguration().configuration().servers).toHaveLength(2);
     const command = raft.apply(utf8('x'));
     expect(await time.error(change)).toBeNull();
-    expect(await time.error(command)).toBe(ErrLeadershipLost);
+    expect(await time.error(command)).toEqual(ErrLeadershipLost);
     await nodes.close();
   });
 });
@@ -272,7 +272,7 @@ describe('removeServer', () => {
     if (first === undefined || second === undefined) throw new Error('no follower');
     nodes.isolate(first, second);
     const removed = raft.removeServer(third?.id ?? '', 0, { unchecked: true });
-    expect(await time.error(removed)).toBe(ErrLeadershipLost);
+    expect(await time.error(removed)).toEqual(ErrLeadershipLost);
     await nodes.close();
   });
 

@@ -66,7 +66,8 @@ async function unsupportedMethods(nodes: TestCluster, raft: Raft): Promise<strin
   };
   const unsupported: string[] = [];
   for (const [name, call] of Object.entries(calls)) {
-    if ((await nodes.time.error(call())) === ErrUnsupportedProtocol) unsupported.push(name);
+    const error = await nodes.time.error(call());
+    if (error?.message === ErrUnsupportedProtocol.message) unsupported.push(name);
   }
   return unsupported;
 }
@@ -100,8 +101,8 @@ describe('a cluster on a legacy protocol version', () => {
   // Go: TestRaft_ProtocolVersion_Upgrade_1_2
   it('lets a version 1 leader add and remove a version 2 server by address', async () => {
     const { nodes, time, leader } = await clusterOf(1, 1);
-    expect(await time.error(leader.raft.addNonvoter('z:1', 'z:1'))).toBe(ErrUnsupportedProtocol);
-    expect(await time.error(leader.raft.demoteVoter('a:1'))).toBe(ErrUnsupportedProtocol);
+    expect(await time.error(leader.raft.addNonvoter('z:1', 'z:1'))).toEqual(ErrUnsupportedProtocol);
+    expect(await time.error(leader.raft.demoteVoter('a:1'))).toEqual(ErrUnsupportedProtocol);
     const added = add(nodes, 2);
     await added.start();
     nodes.connect();

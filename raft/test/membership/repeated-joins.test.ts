@@ -110,8 +110,9 @@ describe('a repeated addVoter', () => {
   it('limits the number of waiting calls, and fails them all at shutdown', async () => {
     const { time, raft, join } = await startSlowJoiner();
     const errors = Promise.all(Array.from({ length: 1024 }, () => join().error()));
-    expect(await time.error(join())).toBe(ErrEnqueueTimeout);
+    expect(await time.error(join())).toEqual(ErrEnqueueTimeout);
     await time.result(raft.shutdown({ transferLeadership: false }));
-    expect(new Set(await time.result(errors))).toEqual(new Set([ErrNotLeader]));
+    const codes = (await time.result(errors)).map((error) => error?.code);
+    expect(new Set(codes)).toEqual(new Set([ErrNotLeader.code]));
   });
 });

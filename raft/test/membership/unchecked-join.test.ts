@@ -60,7 +60,7 @@ describe('an unchecked addVoter on a sole voter', () => {
   it('does not commit a third voter alone', async () => {
     const { nodes, time, raft, join } = await startAlone();
     await time.result(join());
-    expect(await time.error(raft.addVoter('c', 'c:1', 0, unchecked))).toBe(ErrLeadershipLost);
+    expect(await time.error(raft.addVoter('c', 'c:1', 0, unchecked))).toEqual(ErrLeadershipLost);
     await nodes.close();
   });
 

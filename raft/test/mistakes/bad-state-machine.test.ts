@@ -84,7 +84,7 @@ describe('a node with a faulty FSM', () => {
     }
     expect(raft.fatal?.message).toContain(text);
     expect(raft.state()).toBe(RaftState.Shutdown);
-    expect(await time.error(raft.apply(utf8('late')))).toBe(ErrRaftShutdown);
+    expect(await time.error(raft.apply(utf8('late')))).toEqual(ErrRaftShutdown);
     await time.result(node.stop());
     node.prepareRestart();
     await node.start();
@@ -169,7 +169,7 @@ describe('a node with a faulty FSM', () => {
     await time.pass(100);
     const shutdown = raft.shutdown();
     expect((await time.error(shutdown))?.message).toMatch(/FSM|state machine|apply/i);
-    expect(await time.error(future)).toBe(ErrRaftShutdown);
+    expect(await time.error(future)).toEqual(ErrRaftShutdown);
     expect(future.outcome()).toBe('unknown');
   });
 });

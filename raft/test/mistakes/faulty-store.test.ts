@@ -220,7 +220,7 @@ describe('a running node with a faulty store', () => {
       const code = name === 'never settles' ? 'ERR_STORE_TIMEOUT' : 'ERR_STORE_FAILED';
       expect(node.raft.fatal).toMatchObject({ code });
       const late = node.raft.apply(utf8('late'));
-      expect(await cluster.time.error(late)).toBe(ErrRaftShutdown);
+      expect(await cluster.time.error(late)).toEqual(ErrRaftShutdown);
       expect(late.outcome()).toBe('not-applied');
       await shutDown(subject);
       await restartHealthy(subject);

@@ -46,8 +46,8 @@ describe.each<[string, () => Promise<RaftNode>]>([
     for (const future of futures) expect(await future.error()).toBeNull();
     let ends = 0;
     const failed: Promise<void> = raft.bootstrapCluster(raft.getConfiguration().configuration());
-    expect(await failed.catch((error: unknown) => error)).toBe(ErrCantBootstrap);
-    await expect(failed.finally(() => (ends += 1))).rejects.toBe(ErrCantBootstrap);
+    expect(await failed.catch((error: unknown) => error)).toEqual(ErrCantBootstrap);
+    await expect(failed.finally(() => (ends += 1))).rejects.toEqual(ErrCantBootstrap);
     expect(await raft.apply(bytes).finally(() => (ends += 1))).toBe(2);
     expect([await raft.apply(bytes).catch(() => 0), ends]).toEqual([3, 2]);
   });

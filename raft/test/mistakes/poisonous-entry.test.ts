@@ -97,7 +97,7 @@ describe('a committed command for which the state machine throws', () => {
       ),
       cause: expect.any(TypeError),
     });
-    expect(await applyError).toBe(first.fatal);
+    expect(await applyError).toEqual(first.fatal);
     expect(await time.result(Promise.race(stopped))).toMatchObject({ code: 'ERR_FSM_APPLY' });
     await cluster.close();
     // Every `stopped` promise settles, however its node stopped.

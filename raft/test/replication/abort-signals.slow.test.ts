@@ -64,7 +64,7 @@ describe.each(Object.entries(calls))('%s', (_name, call) => {
     const caller = new AbortController();
     const future = call(other.raft, { signal: caller.signal });
     expect(getEventListeners(caller.signal, 'abort')).toHaveLength(1);
-    await expect(cluster.time.result(future)).rejects.toBe(ErrNotLeader);
+    await expect(cluster.time.result(future)).rejects.toEqual(ErrNotLeader);
     expect(getEventListeners(caller.signal, 'abort')).toHaveLength(0);
     await cluster.nodes.close();
   });
@@ -98,7 +98,7 @@ describe('an AbortSignal', () => {
     const { signal } = new AbortController();
     cluster.raft.addNonvoter('y', 'y:1');
     const late = cluster.raft.addNonvoter('z', 'z:1', 0, { timeout: 5, signal });
-    expect(await cluster.time.error(late)).toBe(ErrEnqueueTimeout);
+    expect(await cluster.time.error(late)).toEqual(ErrEnqueueTimeout);
     await cluster.nodes.close();
   });
 
@@ -129,7 +129,7 @@ describe('an AbortSignal', () => {
     raft.addNonvoter('y', 'y:1');
     await time.pass(1);
     for (let i = 0; i < 100; i += 1) raft.removeServer('nobody', 0, { signal });
-    expect(await time.error(raft.removeServer('one too many'))).toBe(ErrEnqueueTimeout);
+    expect(await time.error(raft.removeServer('one too many'))).toEqual(ErrEnqueueTimeout);
     caller.abort();
     nodes.connect();
     expect(await time.error(raft.addNonvoter('z', 'z:1'))).toBeNull();

@@ -35,7 +35,7 @@ describe('an accepted command', () => {
     });
     await time.pass(300);
     expect([isDone, leader.isLeader]).toEqual([false, true]);
-    expect(await time.error(future)).toBe(ErrLeadershipLost);
+    expect(await time.error(future)).toEqual(ErrLeadershipLost);
     expect(time.scheduler.nowMs - start).toBeGreaterThan(500);
     expect([leader.isLeader, future.outcome()]).toEqual([false, 'unknown']);
     await nodes.close();
@@ -106,7 +106,7 @@ describe('a barrier', () => {
     const barrier = raft.barrier();
     await time.pass(50);
     const shutdown = raft.shutdown();
-    expect(await time.error(barrier)).toBe(ErrRaftShutdown);
+    expect(await time.error(barrier)).toEqual(ErrRaftShutdown);
     gate.open();
     await time.result(shutdown);
     await nodes.close();
@@ -137,7 +137,7 @@ describe('many concurrent commands', () => {
       return raft.apply(utf8(`${i}`), 0.001);
     });
     const errors = await Promise.all(futures.map((future) => time.error(future)));
-    expect(errors).toContain(ErrEnqueueTimeout);
+    expect(errors).toContainEqual(ErrEnqueueTimeout);
     gate.open();
     await time.result(large);
     await time.result(raft.barrier());
@@ -225,7 +225,7 @@ describe('a snapshot of a node that has applied nothing', () => {
     leader.config = { ...leader.config, heartbeatTimeout: 9000, electionTimeout: 9000 };
     const again = await leader.start();
     expect(leader.store.lastIndex()).toBe(0);
-    expect(await time.error(again.snapshot())).toBe(ErrNothingNewToSnapshot);
+    expect(await time.error(again.snapshot())).toEqual(ErrNothingNewToSnapshot);
     await time.pass(500);
     expect(await leader.snaps.list()).toHaveLength(count);
     expect(leader.lines).not.toContain('error: failed to take snapshot');

@@ -43,7 +43,7 @@ describe('a loop that retries a failed call', () => {
       hasTurned = true;
     });
     vi.useFakeTimers();
-    expect(await rejectedFuture(ErrNotLeader).error()).toBe(ErrNotLeader);
+    expect(await rejectedFuture(ErrNotLeader).error()).toEqual(ErrNotLeader);
     expect(hasTurned).toBe(true);
   });
 });

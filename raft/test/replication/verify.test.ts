@@ -32,7 +32,7 @@ describe('verifyLeader', () => {
     const verify = raft.verifyLeader();
     const notification = raft.leaderCh().receive();
     expect((await time.result(notification, 3 * 50)).value).toBe(false);
-    expect([ErrNotLeader, ErrLeadershipLost]).toContain(await time.error(verify));
+    expect([ErrNotLeader, ErrLeadershipLost]).toContainEqual(await time.error(verify));
     expect([leader.isLeader, raft.leaderWithID().id]).toEqual([false, '']);
     expect(raft.currentTerm()).toBeGreaterThanOrEqual(term);
     await nodes.close();
@@ -50,7 +50,7 @@ describe('verifyLeader', () => {
     const { nodes, time, leader, raft, others } = await startWithLeader(3);
     nodes.isolate(...others);
     const start = time.scheduler.nowMs;
-    expect(await time.error(raft.verifyLeader())).toBe(ErrLeadershipLost);
+    expect(await time.error(raft.verifyLeader())).toEqual(ErrLeadershipLost);
     expect([leader.isLeader, time.scheduler.nowMs - start >= 20]).toEqual([false, true]);
     await nodes.close();
   });

@@ -199,7 +199,7 @@ describe('verification', () => {
     const shutdown = raft.shutdown();
     gate.open();
     await time.result(shutdown);
-    expect(await canceled.error()).toBe(ErrRaftShutdown);
+    expect(await canceled.error()).toEqual(ErrRaftShutdown);
     expect(await leader.snaps.list()).toEqual([]);
     expect(complaints(leader)).toEqual([]);
     expect(raft.status().snapshotWorkerFailure).toBeNull();

@@ -26,7 +26,7 @@ function restore({ raft }: TestNode, index = 100): Future<void> {
 /** Restores the backup on the leader, and partitions it just after its last quorum check. */
 async function interrupt(cluster: TestCluster, leader: TestNode): Promise<void> {
   beforeNextSinkCloses(leader, () => cluster.isolate(leader));
-  expect(await cluster.time.error(restore(leader))).toBe(ErrLeadershipLost);
+  expect(await cluster.time.error(restore(leader))).toEqual(ErrLeadershipLost);
   expect(leader.applied).toEqual(BACKUP);
 }
 

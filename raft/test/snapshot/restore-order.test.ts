@@ -27,7 +27,7 @@ describe('a command that is queued before a restore', () => {
     await time.result(Promise.all([restore, raft.apply(utf8('later'))]));
     expect(leader.applied).toEqual(['backup', 'later']);
     for (const future of queued) {
-      expect(await time.error(future)).toBe(ErrAbortedByRestore);
+      expect(await time.error(future)).toEqual(ErrAbortedByRestore);
       expect(future.outcome()).toBe('not-applied');
     }
     await nodes.close();
@@ -58,7 +58,7 @@ describe('a command that is queued before a restore', () => {
     const second = raft.restore(backupMeta(BACKUP.length), backup());
     gate.open();
     await time.result(second);
-    expect(await time.error(between)).toBe(ErrAbortedByRestore);
+    expect(await time.error(between)).toEqual(ErrAbortedByRestore);
     expect(fsm.applied).toEqual(['backup']);
     await nodes.close();
   });

@@ -344,7 +344,7 @@ describe('snapshot build cancellation', () => {
     const snapshot = raft.snapshot();
     await time.pass(100);
     await time.result(raft.shutdown(), 20);
-    expect(await snapshot.error()).toBe(ErrRaftShutdown);
+    expect(await snapshot.error()).toEqual(ErrRaftShutdown);
     expect(await leader.snaps.list()).toEqual([]);
     expect(leader.lines).not.toContain('error: failed to take snapshot');
   });
@@ -364,7 +364,7 @@ describe('snapshot build cancellation', () => {
       await time.until(() => chunks === 2);
       await time.result(raft.shutdown());
       expect(chunks).toBe(2);
-      expect(await restored.error()).toBe(ErrRaftShutdown);
+      expect(await restored.error()).toEqual(ErrRaftShutdown);
       expect(raft.fatal).toBeNull();
       await restart(nodes, leader);
       expect(leader.applied).toEqual(['0', '1']);

@@ -19,7 +19,7 @@ describe('a snapshot', () => {
   // Go: TestRaft_UserSnapshot
   it('fails if there are no new entries', async () => {
     const { nodes, time, leader, raft } = await cluster(1);
-    expect(await time.error(raft.snapshot())).toBe(ErrNothingNewToSnapshot);
+    expect(await time.error(raft.snapshot())).toEqual(ErrNothingNewToSnapshot);
     await applyMany(nodes, leader, 10);
     expect(await time.error(raft.snapshot())).toBeNull();
     expect(await leader.snaps.list()).toHaveLength(1);

@@ -123,7 +123,7 @@ describe('a successful restore', () => {
     const inFlight = raft.apply(command('lost'));
     await time.pass(10);
     const restore = raft.restore(metaOf(NEW), bytesOf(NEW));
-    expect(await time.error(inFlight)).toBe(ErrAbortedByRestore);
+    expect(await time.error(inFlight)).toEqual(ErrAbortedByRestore);
     expect(inFlight.outcome()).toBe('unknown');
     disk.open();
     await time.result(restore);
@@ -139,7 +139,7 @@ describe('a successful restore', () => {
     const apply = raft.apply(command('later'));
     const change = raft.addNonvoter('d', 'd:1');
     const shortTimeout = raft.apply(command('hasty'), 20);
-    expect(await time.error(shortTimeout)).toBe(ErrEnqueueTimeout);
+    expect(await time.error(shortTimeout)).toEqual(ErrEnqueueTimeout);
     await time.pass(1000);
     expect(leader.applied).toEqual(texts(3));
     gate.open();
@@ -175,7 +175,7 @@ describe('a restore by a deposed leader', () => {
     const next = await cluster.leader(others);
     await applyAll(cluster, next, ['by the next leader']);
     gate.open();
-    expect(await time.error(restore)).toBe(ErrLeadershipLost);
+    expect(await time.error(restore)).toEqual(ErrLeadershipLost);
     cluster.connect();
     await cluster.waitForConvergence(4);
     expect(leader.applied).toEqual([...texts(3), 'by the next leader']);
@@ -192,7 +192,7 @@ describe('a restore by a deposed leader', () => {
     copied.open();
     await turn();
     expect(leader.isLeader).toBe(true);
-    expect(await time.error(restore)).toBe(ErrLeadershipLost);
+    expect(await time.error(restore)).toEqual(ErrLeadershipLost);
     expect([leader.applied, await leader.snaps.list()]).toEqual([texts(3), []]);
     const next = await cluster.leader(others);
     cluster.connect();
@@ -314,7 +314,7 @@ describe('a restore request', () => {
     const [follower] = others;
     const rejected = follower?.raft.restore(metaOf(NEW), bytes);
     if (rejected === undefined) throw new Error('no follower');
-    expect(await time.error(rejected)).toBe(ErrNotLeader);
+    expect(await time.error(rejected)).toEqual(ErrNotLeader);
     await time.result((await cluster.leader()).raft.restore(metaOf(NEW), bytes));
     await cluster.waitForConvergence(2);
     await cluster.close();
@@ -326,7 +326,7 @@ describe('a restore request', () => {
     const first = raft.restore(metaOf(NEW), bytesOf(NEW));
     await time.until(() => fsm.waiting === 1, 'the main loop is blocked');
     const late = raft.restore(metaOf(['x']), bytesOf(['x']), 50);
-    expect(await time.error(late)).toBe(ErrEnqueueTimeout);
+    expect(await time.error(late)).toEqual(ErrEnqueueTimeout);
     fsm.open();
     await time.result(first);
     await applyAll(cluster, leader, ['next']);
@@ -340,9 +340,9 @@ describe('a restore request', () => {
     const inProgress = raft.restore(metaOf(NEW), bytesOf(NEW, gate));
     await time.until(() => gate.waiting === 1, 'the restore starts reading');
     const closing = cluster.close();
-    expect(await time.error(inProgress)).toBe(ErrRaftShutdown);
+    expect(await time.error(inProgress)).toEqual(ErrRaftShutdown);
     await closing;
-    expect(await time.error(raft.restore(metaOf(NEW), bytesOf(NEW)))).toBe(ErrRaftShutdown);
+    expect(await time.error(raft.restore(metaOf(NEW), bytesOf(NEW)))).toEqual(ErrRaftShutdown);
   });
 
   it.each<[string, object, unknown]>([
