@@ -93,3 +93,40 @@ describe.each(Object.entries(STORES))('a cluster on a ported log store that %s',
     },
   );
 });
+
+// Startup finds a gap between two terms. It does not find one inside a term, but the leader does.
+it.each(['between two terms', 'inside a term'])(
+  'restarts and catches up a follower with a gap %s that a snapshot covers',
+  async (place) => {
+    const nodes = new TestCluster();
+    const { time } = nodes;
+    await time.result(nodes.start(3, () => ({ logs: goMethodsOf(newInmemStore(), (it) => it()) })));
+    async function restart(running: readonly TestNode[]): Promise<void> {
+      for (const node of running) await time.result(node.stop());
+      for (const node of running) node.prepareRestart();
+      nodes.connect();
+      await time.result(Promise.all(running.map((node) => node.start())));
+    }
+    await applyMany(nodes, await nodes.leader(), 10);
+    await nodes.waitForConvergence(10);
+    const [lagging] = firstOf(nodes.nodes, 1);
+    const others = nodes.nodes.slice(1);
+    await time.result(lagging.stop());
+    await applyMany(nodes, await nodes.leader(others), 10);
+    const lastOfTerm = (await nodes.leader(others)).raft.lastIndex();
+    await restart(others);
+    await applyMany(nodes, await nodes.leader(others), 100);
+    await time.pass(1000);
+    const gap = place === 'inside a term' ? lastOfTerm + 80 : lastOfTerm + 1;
+    for (const node of others) {
+      await time.result(node.raft.snapshot());
+      await node.logs.deleteRange(gap, gap);
+    }
+
+    await restart(nodes.nodes);
+    await applyMany(nodes, await nodes.leader(), 1);
+    await nodes.waitForConvergence(121);
+    expect(lagging.lines).toContain('info: Installed remote snapshot');
+    await nodes.close();
+  },
+);

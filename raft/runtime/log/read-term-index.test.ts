@@ -4,7 +4,7 @@ import { ExtendedHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { logOf } from '../../../dev/fixtures/runtime.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { TermIndex } from '../../core/term-index.ts';
+import { TermIndex, type TermRun } from '../../core/term-index.ts';
 import { readTermIndex, readTermsAtStartup } from './read-term-index.ts';
 
 /** Builds a log starting at `first`, with one run of entries per term and an optional gap. */
@@ -162,3 +162,61 @@ it.each([
     }
   },
 );
+
+describe('startup with the gaps that Go leaves', () => {
+  /** Each part is a gap followed by entries of a new term. */
+  const parts = fc.array(fc.tuple(fc.nat(6), fc.integer({ min: 1, max: 9 })), {
+    minLength: 2,
+    maxLength: 6,
+  });
+
+  function goLog(lengths: readonly [gap: number, entries: number][]) {
+    const store = new ExtendedHookedStore();
+    const written: TermRun[] = [];
+    for (const [gap, entries] of lengths) {
+      const first = (written.at(-1)?.last ?? 0) + gap + 1;
+      const run = { first, last: first + entries - 1, term: written.length + 1 };
+      for (let at = first; at <= run.last; at += 1) store.inner.storeLog(logOf(at, run.term));
+      written.push(run);
+    }
+    return { store, all: new TermIndex(written) };
+  }
+
+  it('accepts every gap that the snapshot covers, and keeps the entries after the last', async () => {
+    await fc.assert(
+      fc.asyncProperty(parts, fc.nat(), async (lengths, offset) => {
+        const { store, all } = goLog(lengths);
+        const start = all.firstContiguousIndex;
+        const index = start - 1 + (offset % (all.lastIndex - start + 2));
+        const snapshot = { index, term: all.termAt(index) ?? 1 };
+        const terms = await readTermsAtStartup(store, snapshot, silentLogger);
+        expect(terms.runs.filter(({ first }) => first >= start)).toEqual(
+          all.runs.filter(({ first }) => first >= start),
+        );
+        expect([await store.firstIndex(), await store.lastIndex()]).toEqual([
+          terms.firstIndex,
+          all.lastIndex,
+        ]);
+        expect((await readTermsAtStartup(store, snapshot, silentLogger)).runs).toEqual(terms.runs);
+      }),
+      runs(300),
+    );
+  });
+
+  it.each([null, { index: 3, term: 1 }, { index: 6, term: 2 }, { index: 7, term: 2 }])(
+    'rejects a gap after the snapshot %o, and deletes nothing',
+    async (snapshot) => {
+      // Entries 1 to 3, 5 to 7, and 9 to 11.
+      const { store } = goLog([
+        [0, 3],
+        [1, 3],
+        [1, 3],
+      ]);
+      await expect(readTermsAtStartup(store, snapshot, silentLogger)).rejects.toMatchObject({
+        code: 'ERR_STATE_CORRUPT',
+        message: expect.stringMatching(/^the log has no entry [48],/),
+      });
+      expect([await store.firstIndex(), await store.lastIndex()]).toEqual([1, 11]);
+    },
+  );
+});

@@ -53,7 +53,29 @@ export async function readTermIndex(
 }
 
 /**
- * Like {@link readTermIndex}, but tolerates corruption that the snapshot covers by omitting the
+ * Like {@link readTermIndex}, but omits the entries before a gap that the snapshot covers. Go leaves
+ * a gap whenever it installs or restores a snapshot, so a log can have several.
+ */
+async function readTermsAfterGaps(
+  logs: LogStore,
+  snapshotIndex: number,
+  read: ReadTerm,
+): Promise<TermIndex> {
+  const isMissing = async (index: number) => (await read(index)) === undefined;
+  for (let from = 0; ; ) {
+    try {
+      return await readTermIndex(logs, snapshotIndex, from, read);
+    } catch (error) {
+      if (!(error instanceof MissingEntryError)) throw error;
+      const beyond = Math.min(snapshotIndex + 1, await logs.lastIndex());
+      if (error.index >= beyond) throw error;
+      from = (await bisectLast(isMissing, error.index, beyond)) + 1;
+    }
+  }
+}
+
+/**
+ * Like {@link readTermIndex}, but tolerates gaps and corruption that the snapshot covers by omitting
  * covered entries.
  */
 export async function readIntactTerms(
@@ -66,7 +88,7 @@ export async function readIntactTerms(
     return readTerm(logs, index);
   };
   try {
-    return { terms: await readTermIndex(logs, snapshot?.index ?? 0, 0, read), corruption: null };
+    return { terms: await readTermsAfterGaps(logs, snapshot?.index ?? 0, read), corruption: null };
   } catch (error) {
     if (snapshot === null || !hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
     // The second search reads other entries, so it could miss corruption after the snapshot.
@@ -107,13 +129,20 @@ export async function readTermsAtStartup(
   logger: Logger,
 ): Promise<TermIndex> {
   const { terms, corruption } = await readIntactTerms(logs, snapshot);
-  if (corruption === null) return terms;
-  logger.error(
-    { error: corruption },
-    'log is corrupt, deleting the entries that the snapshot covers',
-  );
+  const first = await logs.firstIndex();
+  if (corruption !== null) {
+    logger.error(
+      { error: corruption },
+      'log is corrupt, deleting the entries that the snapshot covers',
+    );
+  } else if (terms.firstIndex > first) {
+    const fields = { 'first-index': first, 'last-index': terms.firstIndex - 1 };
+    logger.info(fields, 'compacting the log up to a gap that the snapshot covers');
+  } else {
+    return terms;
+  }
   const last = terms.lastIndex > 0 ? terms.firstIndex - 1 : await logs.lastIndex();
-  await logs.deleteRange(await logs.firstIndex(), last);
+  await logs.deleteRange(first, last);
   return terms;
 }
 
@@ -130,10 +159,18 @@ async function bisectLast(
     : bisectLast(holds, inside, middle);
 }
 
+class MissingEntryError extends RaftError {
+  readonly index: number;
+
+  constructor(index: number, last: number) {
+    super('ERR_STATE_CORRUPT', `the log has no entry ${index}, although its last index is ${last}`);
+    this.index = index;
+  }
+}
+
 /** The error for a gap in the log. */
 export function missingEntryError(index: number, last: number): RaftError {
-  const text = `the log has no entry ${index}, although its last index is ${last}`;
-  return new RaftError('ERR_STATE_CORRUPT', text);
+  return new MissingEntryError(index, last);
 }
 
 /**
