@@ -1,52 +1,82 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import { onAbort } from '../../internal/abort.ts';
-import { newDeferred } from '../../internal/deferred.ts';
+import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { setBounded } from '../../internal/set-bounded.ts';
 import { poolThreads } from '../../internal/thread-pool.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
-import { asError, hasCode } from '../../raft/errors.ts';
+import { asError, hasCause, hasCode } from '../../raft/errors.ts';
 import { splitHostPort } from './socket-address.ts';
 
 /** How long a caller waits for a lookup before falling back to cached addresses. */
 const CACHE_FALLBACK_MS = 200;
+/** A lookup that takes this long has waited for a name server's timeout, which is 1 s or more. */
+const SLOW_MS = 900;
 /** Maximum number of cached names. */
 const MAX_CACHED_NAMES = 1000;
-/** In a smaller pool, a prefetch that hangs could delay a dial or a log write. */
-const MIN_PREFETCH_POOL_THREADS = 4;
+/** In a smaller pool, a second lookup that hangs could delay a dial or a log write. */
+const MIN_SPARE_POOL_THREADS = 4;
 
 /** The system resolver, which blocks a thread until it returns and cannot be canceled. */
 type SystemLookup = (name: string) => Promise<LookupAddress[]>;
 
 /** One lookup, shared by all callers that want the same name. */
 interface SharedLookup {
-  readonly result: Promise<LookupAddress[]>;
+  readonly name: string;
+  readonly result: Deferred<LookupAddress[]>;
   /** A queued lookup is skipped if all of these signals have aborted before its turn. */
   readonly signals: Set<AbortSignal>;
 }
 
+function isWanted({ signals }: SharedLookup): boolean {
+  return [...signals].some(({ aborted }) => !aborted);
+}
+
 /**
- * Resolves hostnames one at a time. Each lookup blocks a libuv pool thread, for ten seconds or more
- * if DNS is unresponsive. Log writes use the same pool, so concurrent lookups for a few dead
- * members would stall all writes. Falls back to cached addresses if a lookup is slow or fails.
- * Prefetches have a second queue, so that a dial does not queue behind a dead member's name.
+ * True if a name server answers that `name` has no address. ENOTFOUND from the system resolver does
+ * not prove that: it also reports an outage if nsswitch.conf lists another source after `dns`. This
+ * query needs no thread.
+ */
+async function isDeletedFromDNS(name: string): Promise<boolean> {
+  try {
+    await new dns.Resolver({ timeout: 1000, tries: 1 }).resolve4(name);
+    return false;
+  } catch (error) {
+    return hasCause(error, ['ENOTFOUND', 'ENODATA']);
+  }
+}
+
+/**
+ * Resolves hostnames, and falls back to their last addresses if a lookup is slow or fails.
+ *
+ * A lookup blocks a libuv pool thread, for ten seconds or more if DNS is unresponsive, and the whole
+ * process has two such threads by default. Dials therefore take turns on one thread. The spare one
+ * serves prefetches, and the dials that have no address to fall back on. A name that was slow does
+ * not take it while the first is busy. `host-lookup.test.ts` lists the requirements.
  */
 export class HostLookup {
   readonly #system: SystemLookup;
   readonly #clock: Clock;
-  readonly #lookups = new Map<string, SharedLookup>();
+  readonly #isDeleted: (name: string) => Promise<boolean>;
   readonly #cache = new Map<string, LookupAddress[]>();
-  /** Resolves when the last queued lookup finishes. */
-  #queue: Promise<unknown> = Promise.resolve();
-  #prefetchQueue: Promise<void> = Promise.resolve();
+  /** Whether each name's last lookup was slow. */
+  readonly #wasSlow = new Map<string, boolean>();
+  /** The lookups that are queued or running. */
+  readonly #lookups = new Map<string, SharedLookup>();
+  /** The queues, oldest first. A lookup is in at most one. */
+  readonly #dials = new Set<SharedLookup>();
+  readonly #prefetches = new Set<SharedLookup>();
+  readonly #isBusy = { main: false, spare: false };
 
   constructor(
     system: SystemLookup = (name) => dns.lookup(name, { all: true }),
     clock: Clock = systemClock,
+    isDeleted = isDeletedFromDNS,
   ) {
     this.#system = system;
     this.#clock = clock;
+    this.#isDeleted = isDeleted;
   }
 
   /** The `lookup` option for a socket. See {@link HostLookup.find} for the signals. */
@@ -72,10 +102,9 @@ export class HostLookup {
    */
   async find(name: string, signal: AbortSignal, refreshSignal = signal): Promise<LookupAddress[]> {
     signal.throwIfAborted();
-    const lookup = this.#lookups.get(name) ?? this.#enqueue(name);
-    lookup.signals.add(signal);
+    const lookup = this.#request(name, this.#dials, signal);
     const outcome = newDeferred<LookupAddress[]>();
-    lookup.result.then(outcome.resolve, outcome.reject);
+    lookup.result.promise.then(outcome.resolve, outcome.reject);
     // The lookup continues after this timer fires, refreshing the cache for later callers.
     const cached = this.#cache.get(name);
     if (cached !== undefined) lookup.signals.add(refreshSignal);
@@ -92,46 +121,72 @@ export class HostLookup {
   /** Refreshes the cache for the hostname in `address`, unless `signal` is aborted first. */
   async prefetch(address: string, signal: AbortSignal): Promise<void> {
     const { host } = splitHostPort(address);
-    if (isIP(host) !== 0 || poolThreads() < MIN_PREFETCH_POOL_THREADS) return;
-    this.#prefetchQueue = this.#prefetchQueue.then(async () => {
-      if (signal.aborted || this.#lookups.has(host)) return;
-      const lookup = this.#startAfter(Promise.resolve(), host);
-      lookup.signals.add(signal);
-      await lookup.result.catch(() => {});
-    });
-    await this.#prefetchQueue;
+    if (isIP(host) !== 0 || poolThreads() < MIN_SPARE_POOL_THREADS) return;
+    await this.#request(host, this.#prefetches, signal).result.promise.catch(() => {});
   }
 
-  #enqueue(name: string): SharedLookup {
-    const lookup = this.#startAfter(this.#queue, name);
-    this.#queue = lookup.result.catch(() => {});
-    return lookup;
-  }
-
-  #startAfter(previous: Promise<unknown>, name: string): SharedLookup {
-    const result = previous.then(async () => {
-      try {
-        return [...lookup.signals].every(({ aborted }) => aborted) ? [] : await this.#query(name);
-      } finally {
-        this.#lookups.delete(name);
-      }
-    });
-    const lookup: SharedLookup = { result, signals: new Set() };
+  /** Joins the lookup of `name`, or adds one to `queue`. A dial takes over a queued prefetch. */
+  #request(name: string, queue: Set<SharedLookup>, signal: AbortSignal): SharedLookup {
+    const shared = this.#lookups.get(name);
+    const lookup = shared ?? { name, result: newDeferred(), signals: new Set() };
+    if (shared === undefined || this.#prefetches.delete(shared)) queue.add(lookup);
     this.#lookups.set(name, lookup);
+    lookup.signals.add(signal);
+    this.#startNext();
     return lookup;
   }
 
-  async #query(name: string): Promise<LookupAddress[]> {
+  #startNext(): void {
+    for (const lookup of [...this.#dials, ...this.#prefetches]) {
+      if (isWanted(lookup)) continue;
+      this.#dequeue(lookup);
+      this.#lookups.delete(lookup.name);
+      lookup.result.resolve([]);
+    }
+    const [oldest] = this.#dials;
+    if (oldest !== undefined && !this.#isBusy.main) void this.#run(oldest, 'main');
+    if (this.#isBusy.spare || poolThreads() < MIN_SPARE_POOL_THREADS) return;
+    const uncached = [...this.#dials].filter(({ name }) => !this.#cache.has(name));
+    const next = [...uncached, ...this.#prefetches].find(
+      ({ name }) => !(this.#isBusy.main && this.#wasSlow.get(name)),
+    );
+    if (next !== undefined) void this.#run(next, 'spare');
+  }
+
+  #dequeue(lookup: SharedLookup): void {
+    this.#dials.delete(lookup);
+    this.#prefetches.delete(lookup);
+  }
+
+  async #run(lookup: SharedLookup, thread: 'main' | 'spare'): Promise<void> {
+    const { name, result } = lookup;
+    this.#dequeue(lookup);
     try {
-      const found = await this.#system(name);
+      const found = await this.#query(name, thread);
       setBounded(this.#cache, name, found, MAX_CACHED_NAMES);
-      return found;
+      result.resolve(found);
     } catch (error) {
-      // Only ENOTFOUND is authoritative; keep the cached addresses on any other error.
-      if (hasCode(error, 'ENOTFOUND')) this.#cache.delete(name);
+      // A deleted name's address may pass to an empty server, which would follow our leader.
+      const mayBeDeleted = this.#cache.has(name) && hasCode(error, 'ENOTFOUND');
+      if (mayBeDeleted && isWanted(lookup) && (await this.#isDeleted(name)))
+        this.#cache.delete(name);
       const cached = this.#cache.get(name);
-      if (cached === undefined) throw error;
-      return cached;
+      if (cached === undefined) result.reject(asError(error));
+      else result.resolve(cached);
+    }
+    this.#lookups.delete(name);
+  }
+
+  async #query(name: string, thread: 'main' | 'spare'): Promise<LookupAddress[]> {
+    const startMs = this.#clock.monotonicMs();
+    this.#isBusy[thread] = true;
+    try {
+      return await this.#system(name);
+    } finally {
+      const isSlow = this.#clock.monotonicMs() - startMs >= SLOW_MS;
+      setBounded(this.#wasSlow, name, isSlow, MAX_CACHED_NAMES);
+      this.#isBusy[thread] = false;
+      this.#startNext();
     }
   }
 }

@@ -18,14 +18,16 @@ async function newTLSLayer(): Promise<StreamLayer> {
   return newTLSStreamLayer('127.0.0.1:0', null, options);
 }
 
+let deadNames = 0;
+
 /**
- * Runs `dial` while `moved.test` is cached and a dead name blocks the queue. Returns the names that
- * are looked up once the dead name has failed.
+ * Runs `dial` while `moved.test` is cached and new dead names block both lookup threads. Returns
+ * the names that are looked up afterward.
  */
 async function lookupsAfter(dial: () => Promise<void>): Promise<string[]> {
   const outage = newDeferred<void>();
   const lookup = vi.spyOn(dns, 'lookup').mockImplementation(async (name) => {
-    if (name === 'dead.test') await outage.promise;
+    if (name.startsWith('dead')) await outage.promise;
     // The mock's type is that of the last overload, which returns a single address.
     return Object.assign([{ address: '127.0.0.1', family: 4 }], { address: '', family: 4 });
   });
@@ -35,7 +37,7 @@ async function lookupsAfter(dial: () => Promise<void>): Promise<string[]> {
   });
   const find = (name: string) => hostLookup.find(name, new AbortController().signal);
   await find('moved.test');
-  void find('dead.test');
+  for (let i = 0; i < 2; i += 1) void find(`dead${deadNames++}.test`);
   await dial();
   // A socket emits `close` at the end of the event loop iteration in which it fails.
   await nextTurn().then(() => nextTurn());
