@@ -11,7 +11,6 @@
 
 import { msgpackCodec } from './internal/codec/msgpack-codec.ts';
 import { isDurableStorage } from './raft/ports/durable-fsm.ts';
-import type { CheckedMethod } from './raft/typed/buffer-check.ts';
 import { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
 import type { Codec } from './raft/typed/item-frames.ts';
 import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
@@ -40,10 +39,9 @@ export type { TypedLog } from './raft/typed/typed-values.ts';
  * Snapshots are encoded and decoded on the main thread, which yields between items every 5 ms. An
  * unsupported value fails the snapshot with an error that identifies the item and the path in it.
  *
- * The default codec decodes a `Buffer` as a plain `Uint8Array`, in commands and in snapshots. An item
- * type that contains `Buffer` is a compile error, unless the machine converts it in `parseItem`.
+ * The default codec restores a `Buffer` in a snapshot item as a `Buffer`. In a command, it becomes a
+ * plain `Uint8Array` on every server.
  *
- * @typeParam Restore the type of the machine's `restore`, inferred for the `Buffer` check
  * @param machine the state machine; its optional `parseCommand` validates commands
  * @param codec serializes values. The default, msgpack, supports null, booleans, numbers, strings,
  *   64-bit bigints, `Uint8Array`, `Date`, arrays and plain objects
@@ -86,43 +84,18 @@ export type { TypedLog } from './raft/typed/typed-values.ts';
  * console.log(before); // 1
  * ```
  */
-export function typedFSM<
-  Command,
-  Response,
-  Item,
-  Restore = TypedStateMachine<Command, Response, Item>['restore'],
->(
-  machine: TypedStateMachine<Command, Response, Item> & CheckedMethod<'restore', Restore>,
+export function typedFSM<Command, Response, Item>(
+  machine: TypedStateMachine<Command, Response, Item>,
   codec?: Codec,
 ): TypedFSM<Command, Response, Item>;
 /**
  * Creates a `DurableFSM` from a typed state machine that keeps its state on disk.
  *
  * @experimental
- * @typeParam Stage the type of the machine's `stage`, inferred for the `Buffer` check
- */
-export function typedFSM<
-  Command,
-  Response,
-  Item,
-  Stage = DurableMachine<Command, Response, Item>['stage'],
->(
-  machine: DurableMachine<Command, Response, Item> & CheckedMethod<'stage', Stage>,
-  codec?: Codec,
-): TypedDurableFSM<Command, Response, Item>;
-/** Creates an `FSM` with a custom codec. Items may have any type that the codec round-trips. */
-export function typedFSM<Command, Response, Item>(
-  machine: TypedStateMachine<Command, Response, Item>,
-  codec: Codec,
-): TypedFSM<Command, Response, Item>;
-/**
- * Creates a `DurableFSM` with a custom codec.
- *
- * @experimental
  */
 export function typedFSM<Command, Response, Item>(
   machine: DurableMachine<Command, Response, Item>,
-  codec: Codec,
+  codec?: Codec,
 ): TypedDurableFSM<Command, Response, Item>;
 export function typedFSM<Command, Response, Item>(
   machine: TypedStateMachine<Command, Response, Item> | DurableMachine<Command, Response, Item>,

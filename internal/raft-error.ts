@@ -63,7 +63,6 @@ export type RaftErrorCode =
   | 'ERR_PEER_ID_MISMATCH'
   // State machines
   | 'ERR_INVALID_FSM_RESULT'
-  | 'ERR_FROZEN_TIMESTAMP'
   | 'ERR_FSM_APPLY'
   | 'ERR_FSM_RESTORE'
   | 'ERR_FSM_WORKER'

@@ -1,6 +1,7 @@
 /** Validates a value before encoding, rejecting anything that msgpackr would not round-trip. */
 
 import { Placeholder } from './placeholder.ts';
+import { Tag, tagged } from './tagged-values.ts';
 import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,
@@ -68,10 +69,10 @@ class UnsupportedValue {
 }
 
 /**
- * Classifies an object from any realm; a `Buffer` counts as a `Uint8Array`. Throws for all other
- * classes, including subclasses of the supported ones.
+ * Classifies an object from any realm. Throws for all other classes, including subclasses of the
+ * supported ones.
  */
-function classOf(value: object): 'Object' | 'Array' | 'Date' | 'Uint8Array' {
+function classOf(value: object): 'Object' | 'Array' | 'Date' | 'Uint8Array' | 'Buffer' {
   const prototype: object | null = Object.getPrototypeOf(value);
   if (prototype === Array.prototype && Array.isArray(value)) return 'Array';
   if (prototype === Uint8Array.prototype && isBytes(value)) return 'Uint8Array';
@@ -80,9 +81,7 @@ function classOf(value: object): 'Object' | 'Array' | 'Date' | 'Uint8Array' {
   const tag = Object.prototype.toString.call(value);
   if (prototype === Object.prototype && tag === '[object Object]') return 'Object';
   const name = Object.hasOwn(prototype, 'constructor') ? prototype.constructor?.name : '';
-  if (tag === '[object Uint8Array]' && (name === 'Uint8Array' || name === 'Buffer')) {
-    return 'Uint8Array';
-  }
+  if (tag === '[object Uint8Array]' && (name === 'Uint8Array' || name === 'Buffer')) return name;
   const isKnown = name === 'Object' || name === 'Array' || name === 'Date';
   if (isKnown && tag === `[object ${name}]`) return name;
   if (isKnown || !name) throw new UnsupportedValue('a non-plain object');
@@ -135,13 +134,13 @@ export class Container {
   }
 
   /** Returns a validated copy. Objects become `Map`s, so that msgpackr treats no key specially. */
-  copy(): unknown[] | Map<string, unknown> {
+  copy(): unknown[] | Map<unknown, unknown> {
     const value = this.#value;
     return Array.isArray(value) ? this.#elements(value) : this.#properties(value);
   }
 
   /** Like `copy`, for a container whose copy was deferred. */
-  open(): unknown[] | Map<string, unknown> {
+  open(): unknown[] | Map<unknown, unknown> {
     this.#check.beginBatch();
     try {
       return this.copy();
@@ -172,12 +171,12 @@ export class Container {
     return copy;
   }
 
-  #properties(object: object): Map<string, unknown> {
+  #properties(object: object): Map<unknown, unknown> {
     const keys = Object.keys(object);
     assertNoSymbolKeys(object);
     this.#count(2 * keys.length);
     if (keys.length === 0) this.#check.count(EMPTY_OBJECT_COST, 0);
-    const copy = new Map<string, unknown>();
+    const copy = new Map<unknown, unknown>();
     for (const key of keys) {
       try {
         if (key.length > MAX_KEY_LENGTH) {
@@ -246,15 +245,17 @@ export class ValueValidator {
   checkElement(value: unknown, parent: Container | null, key: string | number): unknown {
     if (typeof value === 'string') return this.text(value);
     if (typeof value === 'number') return checkedNumber(value);
-    if (typeof value === 'bigint') return checkedBigint(value);
+    if (typeof value === 'bigint') return this.#bigint(value);
     this.hasUndefined ||= value === undefined;
     if (typeof value === 'boolean' || value === null || value === undefined) return value;
     if (typeof value !== 'object') throw new UnsupportedValue(`a ${typeof value}`);
     // Use `classOf`, because `instanceof` fails for objects from another realm.
     const name = classOf(value);
-    this.hasDate ||= name === 'Date';
-    if (name === 'Date') return checkedDate(value);
-    if (name === 'Uint8Array') return this.#bytes(value as Uint8Array);
+    if (name === 'Date') return this.#date(value);
+    if (name === 'Uint8Array' || name === 'Buffer') {
+      const bytes = this.#bytes(value as Uint8Array);
+      return name === 'Buffer' && this.limits.hasTags ? tagged(Tag.Buffer, bytes) : bytes;
+    }
     const container = new Container(this, value, parent, key);
     return this.#elementCount < this.#batchEnd ? container.copy() : container;
   }
@@ -263,10 +264,12 @@ export class ValueValidator {
     this.#batchEnd = this.#elementCount + BATCH_ELEMENTS;
   }
 
-  text(text: string): string {
+  text(text: string): unknown {
     this.count(0, text.length);
-    if (LONE_SURROGATE.test(text)) throw new UnsupportedValue('a string with a lone surrogate');
-    if (text.charCodeAt(0) !== BYTE_ORDER_MARK) return text;
+    const isWellFormed = !LONE_SURROGATE.test(text);
+    if (isWellFormed && text.charCodeAt(0) !== BYTE_ORDER_MARK) return text;
+    if (this.limits.hasTags) return tagged(Tag.String, JSON.stringify(text));
+    if (!isWellFormed) throw new UnsupportedValue('a string with a lone surrogate');
     throw new UnsupportedValue('a string that begins with a byte order mark (U+FEFF); remove it');
   }
 
@@ -287,6 +290,26 @@ export class ValueValidator {
     this.count(BYTE_ARRAY_COST, plain.byteLength);
     return new Placeholder(plain);
   }
+
+  #bigint(value: bigint): unknown {
+    if (BigInt.asIntN(64, value) === value || BigInt.asUintN(64, value) === value) return value;
+    if (this.limits.hasTags) return tagged(Tag.BigInt, this.text(value.toString(16)));
+    throw new UnsupportedValue('a bigint of more than 64 bits');
+  }
+
+  #date(date: object): unknown {
+    const hasFields = isTimestamp(date);
+    assertNoExtraKeys(date, hasFields ? TIMESTAMP_FIELDS.length : 0, 'a Date');
+    const timeMs = Date.prototype.getTime.call(date);
+    // In a command, a `Timestamp` becomes a plain `Date`, without its nanoseconds and zone offset.
+    if (hasFields && this.limits.hasTags) return taggedTimestamp(date, timeMs);
+    if (Number.isNaN(timeMs)) {
+      if (this.limits.hasTags) return tagged(Tag.InvalidDate, null);
+      throw new UnsupportedValue('an invalid Date');
+    }
+    this.hasDate = true;
+    return new Placeholder(new Date(timeMs));
+  }
 }
 
 function checkedNumber(value: number): number | Placeholder {
@@ -295,20 +318,17 @@ function checkedNumber(value: number): number | Placeholder {
   return Number.isNaN(value) ? Number.NaN : value;
 }
 
-function checkedBigint(value: bigint): bigint {
-  if (BigInt.asIntN(64, value) === value || BigInt.asUintN(64, value) === value) return value;
-  throw new UnsupportedValue('a bigint of more than 64 bits');
-}
-
 /** Checks the fields, because `instanceof` fails for a second copy of this package. */
 function isTimestamp(date: object): boolean {
   return TIMESTAMP_FIELDS.every((field) => Object.hasOwn(date, field));
 }
 
-function checkedDate(date: object): Placeholder {
-  // A `Timestamp` is encoded as a plain `Date`, without its nanoseconds and zone offset.
-  assertNoExtraKeys(date, isTimestamp(date) ? TIMESTAMP_FIELDS.length : 0, 'a Date');
-  const timeMs = Date.prototype.getTime.call(date);
-  if (Number.isNaN(timeMs)) throw new UnsupportedValue('an invalid Date');
-  return new Placeholder(new Date(timeMs));
+function taggedTimestamp(time: object, timeMs: number): unknown {
+  const [nanoseconds, zone]: unknown[] = TIMESTAMP_FIELDS.map((field) => Reflect.get(time, field));
+  if (typeof nanoseconds !== 'number' || (zone !== null && typeof zone !== 'number'))
+    throw new UnsupportedValue('a Timestamp whose fields are not numbers');
+  const numbers = [timeMs, nanoseconds, zone].map((one) =>
+    one === null ? one : checkedNumber(one),
+  );
+  return tagged(Tag.Timestamp, numbers);
 }

@@ -37,7 +37,7 @@ it.each([Date, Uint8Array, Buffer, Object])(
   (Class) => {
     addExtension({ Class, write: () => 'replaced' });
     for (const [value, hex] of CASES) {
-      expect(hexOf(encodeItem(value))).toBe(hex);
+      expect(hexOf(encodeItem(value))).toBe(Buffer.isBuffer(value) ? `8100${hex}` : hex);
       expect(hexOf(encode(value))).toBe(hex);
     }
   },

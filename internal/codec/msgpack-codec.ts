@@ -6,12 +6,14 @@ export const COMMAND_LIMITS: ValueLimits = { maxDepth: 1000, maxElements: 1_000_
 /**
  * Snapshot items have higher limits than commands. One item may hold the entire state, and may
  * contain a command that is already at the nesting limit. Nothing decodes an item before the log is
- * compacted, so the encoder must check that it could.
+ * compacted, so the encoder must check that it could. Every server decodes a command, but only some
+ * restore a snapshot, so an item must also keep what a command may lose, such as the `Buffer` class.
  */
 const ITEM_LIMITS: ValueLimits = {
   maxDepth: 1200,
   maxElements: Number.POSITIVE_INFINITY,
   isReadBack: true,
+  hasTags: true,
 };
 
 /**

@@ -3,7 +3,13 @@ import { Unpackr } from 'msgpackr/unpack';
 import { MsgpackError } from '../msgpack/error.ts';
 import { isDate } from '../type-guards.ts';
 import { scanValue } from './scan-value.ts';
-import { type ExtensionUse, MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
+import { untag } from './tagged-values.ts';
+import {
+  type ExtensionUse,
+  MAX_KEY_LENGTH,
+  MAX_RETAINED_BYTES,
+  type ValueLimits,
+} from './value-format.ts';
 
 /** Setting this index switches an object's elements to V8's sparse dictionary mode. */
 const SPARSE_INDEX = 2 ** 30;
@@ -18,6 +24,7 @@ const asMaps = new Unpackr({ useRecords: false, mapsAsObjects: false, copyBuffer
 /**
  * Converts each `Map` to an object. Used for keys that msgpackr cannot safely assign: it would
  * rename `__proto__`, and V8 would allocate a 12 KB array for the 7-byte input `{ 1000: 0 }`.
+ * Also used for tagged values, whose key is a number.
  */
 function mapsToObjects(value: unknown): unknown {
   if (Array.isArray(value)) {
@@ -26,7 +33,9 @@ function mapsToObjects(value: unknown): unknown {
   if (!(value instanceof Map)) return value;
   const object: Record<string, unknown> = {};
   let isSparse = false;
-  for (const [key, part] of value) {
+  for (const [encodedKey, part] of value) {
+    if (typeof encodedKey === 'number') return untag(encodedKey, part);
+    const key = typeof encodedKey === 'string' ? encodedKey : untagKey(encodedKey);
     if (!isSparse && key.charCodeAt(0) <= 0x39) {
       object[SPARSE_INDEX] = null;
       delete object[SPARSE_INDEX];
@@ -36,6 +45,12 @@ function mapsToObjects(value: unknown): unknown {
     else object[key] = mapsToObjects(part);
   }
   return object;
+}
+
+function untagKey(encoded: unknown): string {
+  const key = String(mapsToObjects(encoded));
+  if (key.length <= MAX_KEY_LENGTH) return key;
+  throw new MsgpackError(`a key must be a string of at most ${MAX_KEY_LENGTH} characters`);
 }
 
 /** Defines an own property like `JSON.parse`; assigning `__proto__` would set the prototype. */

@@ -3,6 +3,7 @@
  */
 
 import { hexByte, MsgpackError } from '../msgpack/error.ts';
+import { MAX_TAG, Tag } from './tagged-values.ts';
 import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,
@@ -24,7 +25,7 @@ const textDecoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
 
 /** What a value contains that needs care when it is decoded. */
 interface ScanResult extends ExtensionUse {
-  /** True for the key `__proto__` or an all-digit key. */
+  /** True for the key `__proto__` or an all-digit key, and for a tagged value. */
   hasSpecialKey: boolean;
 }
 
@@ -33,6 +34,7 @@ class ValueScanner {
   readonly #limits: ValueLimits;
   #offset = 0;
   #elementCount = 0;
+  #isInTag = false;
   /** The total number of elements declared by the headers seen so far. */
   #declared = 0;
   readonly #found: ScanResult = { hasSpecialKey: false, hasDate: false, hasUndefined: false };
@@ -52,7 +54,8 @@ class ValueScanner {
   #value(depth: number): void {
     const head = this.#uint(1);
     if (head <= 0x7f || head >= 0xe0) return;
-    if (head <= 0x8f) this.#object(head & 0x0f, depth + 1);
+    if (this.#tagAfter(head) <= MAX_TAG) this.#tagged();
+    else if (head <= 0x8f) this.#object(head & 0x0f, depth + 1);
     else if (head <= 0x9f) this.#array(head & 0x0f, depth + 1);
     else if (head <= 0xbf) this.#string(head & 0x1f);
     else if (head >= 0xde) this.#object(this.#uint(2 << (head - 0xde)), depth + 1);
@@ -64,6 +67,21 @@ class ValueScanner {
     else if (head >= 0xc4) this.#binary(this.#uint(1 << (head - 0xc4)));
     else if (head === 0xc1)
       throw new MsgpackError(`expected a msgpack value, got ${hexByte(head)}`);
+  }
+
+  /** Returns the first key of a map with one entry, or a number that is not a tag. */
+  #tagAfter(head: number): number {
+    return head === 0x81 && this.#limits.hasTags ? (this.#bytes[this.#offset] ?? 0xff) : 0xff;
+  }
+
+  /** Allows one array as the content, which does not count as a level of nesting. */
+  #tagged(): void {
+    if (this.#isInTag) throw new MsgpackError('a tagged value must not contain another');
+    this.#skip(1);
+    this.#found.hasSpecialKey = true;
+    this.#isInTag = true;
+    this.#value(this.#limits.maxDepth - 1);
+    this.#isInTag = false;
   }
 
   #array(length: number, depth: number): void {
@@ -82,6 +100,7 @@ class ValueScanner {
 
   #key(): void {
     const head = this.#uint(1);
+    if (this.#tagAfter(head) === Tag.String) return this.#tagged();
     const isShort = head >= 0xa0 && head <= 0xbf;
     if (isShort || (head >= 0xd9 && head <= 0xdb)) {
       const sizeBytes = isShort ? head & 0x1f : this.#uint(1 << (head - 0xd9));

@@ -11,6 +11,8 @@ export interface ValueLimits {
   readonly maxElements: number;
   /** Makes the encoder reject a value that this process could not decode. */
   readonly isReadBack?: boolean;
+  /** Allows the values of `tagged-values.ts`, which are otherwise converted or rejected. */
+  readonly hasTags?: boolean;
 }
 
 /** The msgpack extension types that a value needs. */

@@ -2,7 +2,7 @@ import { deepStrictEqual } from 'node:assert';
 import { inspect } from 'node:util';
 import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import { frozenTimestamp, sharedTimestamp, Timestamp, ZERO_TIME } from './timestamp.ts';
+import { copyTimeInUTC, sharedTimestamp, Timestamp, ZERO_TIME } from './timestamp.ts';
 
 describe('Timestamp', () => {
   it('extends Date with nanoseconds and a zone offset', () => {
@@ -62,39 +62,32 @@ describe('sharedTimestamp', () => {
   });
 });
 
-describe('frozenTimestamp', () => {
+describe('copyTimeInUTC', () => {
   const ISO = '2023-11-14T22:13:20.123Z';
   const original = () => new Timestamp(1_700_000_000, 123_456_789);
 
-  it('shares one copy in UTC among equal times', () => {
+  it('returns a new copy in UTC, even for equal times', () => {
     const stored = sharedTimestamp(5, 7, null);
-    const first = frozenTimestamp(stored);
+    const first = copyTimeInUTC(stored);
     expect(first).not.toBe(stored);
-    expect(frozenTimestamp(new Timestamp(5, 7, 3600))).toBe(first);
-    expect(frozenTimestamp(new Timestamp(5, 8, 3600))).toMatchObject({ zoneOffsetSeconds: null });
-    expect(frozenTimestamp(new Timestamp(5, 9)).nanoseconds).toBe(9);
-    expect(frozenTimestamp(new Timestamp(6, 9)).unixSeconds).toBe(6);
-    expect(frozenTimestamp(new Date(-1)).getTime()).toBe(-1);
+    expect(copyTimeInUTC(new Timestamp(5, 7, 3600))).not.toBe(first);
+    expect(copyTimeInUTC(new Timestamp(5, 8, 3600))).toMatchObject({ zoneOffsetSeconds: null });
+    expect(copyTimeInUTC(new Timestamp(5, 9)).nanoseconds).toBe(9);
+    expect(copyTimeInUTC(new Timestamp(6, 9)).unixSeconds).toBe(6);
+    expect(copyTimeInUTC(new Date(-1)).getTime()).toBe(-1);
   });
 
-  it('rejects every setter and assignment', () => {
-    const time = frozenTimestamp(original());
+  it('keeps nanoseconds consistent with every setter, and leaves the original alone', () => {
+    const stored = original();
     const setters = Object.getOwnPropertyNames(Date.prototype).filter((key) => /^set/.test(key));
     expect(setters).toContain('setUTCHours');
     for (const name of setters) {
-      const message = expect.stringMatching(`${name}.*new Date`);
-      expect(() => Reflect.get(time, name).call(time, 1)).toThrow(
-        expect.objectContaining({ code: 'ERR_FROZEN_TIMESTAMP', message }),
-      );
+      const time = copyTimeInUTC(stored);
+      const date = new Date(ISO);
+      expect(Reflect.get(time, name).call(time, 1)).toBe(Reflect.get(date, name).call(date, 1));
+      deepStrictEqual(time, Timestamp.from(date));
     }
-    expect(() => Object.assign(time, { nanoseconds: 0 })).toThrow(TypeError);
-    expect(time.toISOString()).toBe(ISO);
-  });
-
-  it('does not reuse a copy that was changed through Date.prototype', () => {
-    const stored = original();
-    Date.prototype.setTime.call(frozenTimestamp(stored), 7);
-    expect([stored.toISOString(), frozenTimestamp(stored).toISOString()]).toEqual([ISO, ISO]);
+    deepStrictEqual(stored, original());
   });
 
   it.each<[string, (time: Date) => Date]>([
@@ -103,13 +96,13 @@ describe('frozenTimestamp', () => {
     ['structuredClone', (time) => structuredClone({ time }).time],
     ['msgpackr', (time) => unpack(pack({ time })).time],
   ])('yields a writable Date when copied with %s', (_name, copyOf) => {
-    const copy = copyOf(frozenTimestamp(original()));
+    const copy = copyOf(copyTimeInUTC(original()));
     expect(copy.toISOString()).toBe(ISO);
     expect(copy.setUTCHours(0, 0, 0, 0)).toBe(Date.UTC(2023, 10, 14));
   });
 
   it('prints and compares like any other date', () => {
-    const time = frozenTimestamp(original());
+    const time = copyTimeInUTC(original());
     expect(JSON.stringify(time)).toBe(`"${ISO}"`);
     expect(inspect(time)).toContain(ISO);
     expect(time).toEqual(new Date(ISO));

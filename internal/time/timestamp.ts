@@ -1,15 +1,12 @@
-import { RaftError } from '../raft-error.ts';
-
 /** Seconds from Go's zero time, 0001-01-01T00:00:00Z, to the Unix epoch. */
 export const SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH = 62_135_596_800;
 
 /**
  * A `Date` that also stores nanoseconds and a zone offset, like Go's `time.Time`. Use it as an
- * ordinary `Date`. Typed commands and snapshot items encode it as a plain `Date`: `getTime()` stays
- * the same, but the class, `nanoseconds` and `zoneOffsetSeconds` are lost.
+ * ordinary `Date`. Typed snapshots preserve it. A typed command or map value is decoded as a plain
+ * `Date` with the same `getTime()`, on every server.
  *
- * The `appendedAt` that a state machine receives is frozen. The setters of a frozen timestamp, such
- * as `setHours`, throw `ERR_FROZEN_TIMESTAMP`, so call them on a copy. Libraries such as date-fns
+ * A setter, such as `setHours`, reduces the precision to milliseconds. Libraries such as date-fns
  * make their own copy, which is a plain `Date`.
  *
  * @example
@@ -25,9 +22,9 @@ export const SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH = 62_135_596_800;
  */
 export class Timestamp extends Date {
   /** The fractional second in nanoseconds, including the milliseconds: 0 to 999,999,999. */
-  readonly nanoseconds: number;
+  declare readonly nanoseconds: number;
   /** The offset from UTC in seconds, or `null` for UTC, which Go distinguishes from offset 0. */
-  readonly zoneOffsetSeconds: number | null;
+  declare readonly zoneOffsetSeconds: number | null;
 
   constructor(unixSeconds: number, nanoseconds: number, zoneOffsetSeconds: number | null = null) {
     super(unixSeconds * 1000 + Math.floor(nanoseconds / 1e6));
@@ -70,17 +67,14 @@ function defineMethod(name: string, value: unknown): void {
 // date-fns and lodash copy a date with `new date.constructor(ms)`, but `Timestamp` takes seconds.
 defineMethod('constructor', Date);
 
-// `Object.freeze` does not protect the time in a `Date`, so the setters have to check.
+// Keeps `nanoseconds` consistent with the time.
 for (const name of Object.getOwnPropertyNames(Date.prototype)) {
   if (!name.startsWith('set')) continue;
   const setter = Reflect.get(Date.prototype, name);
   defineMethod(name, function (this: Timestamp, ...values: unknown[]): number {
-    if (!Object.isFrozen(this)) return setter.apply(this, values);
-    throw new RaftError(
-      'ERR_FROZEN_TIMESTAMP',
-      `cannot call ${name}() on a frozen Timestamp, which log entries may share: ` +
-        'make a copy first, with new Date(log.appendedAt)',
-    );
+    const timeMs = setter.apply(this, values);
+    Reflect.set(this, 'nanoseconds', this.getUTCMilliseconds() * 1e6);
+    return timeMs;
   });
 }
 
@@ -106,22 +100,16 @@ export function sharedTimestamp(
   return lastShared;
 }
 
-let lastFrozen = Object.freeze(Timestamp.zero);
-
 /**
- * Returns a frozen copy of `date` in UTC, for user code. Like {@link sharedTimestamp}, it reuses the
- * previous instance if it is equal. It never returns an instance that the log holds, because
- * `Date.prototype.setTime.call` can change even a frozen one.
+ * Returns a copy of `date` in UTC, for user code. Equal times must not share one: a state that held
+ * it twice would differ from a restored state, which holds two.
  */
-export function frozenTimestamp(date: Date): Timestamp {
-  const time = Timestamp.from(date);
-  const isSame =
-    lastFrozen.nanoseconds === time.nanoseconds && lastFrozen.getTime() === time.getTime();
-  if (!isSame) lastFrozen = Object.freeze(new Timestamp(time.unixSeconds, time.nanoseconds));
-  return lastFrozen;
+export function copyTimeInUTC(date: Date): Timestamp {
+  const { unixSeconds, nanoseconds } = Timestamp.from(date);
+  return new Timestamp(unixSeconds, nanoseconds);
 }
 
-/** Returns a new, unfrozen {@link Timestamp} with the same time and zone offset. */
+/** Returns a new {@link Timestamp} with the same time and zone offset. */
 export function copyTime(time: Date): Timestamp {
   const { unixSeconds, nanoseconds, zoneOffsetSeconds } = Timestamp.from(time);
   return new Timestamp(unixSeconds, nanoseconds, zoneOffsetSeconds);

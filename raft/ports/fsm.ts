@@ -33,9 +33,7 @@ export interface FSM {
    *
    * The entry is a copy, which the FSM may keep or modify. It is identical on every server and
    * after a restart: `data` is a plain `Uint8Array` whose bytes are not shared, and `appendedAt` is
-   * in UTC. Only `appendedAt` is read-only, because entries with equal times may share it: its
-   * setters throw `ERR_FROZEN_TIMESTAMP`, so call them on `new Date(log.appendedAt)`. Declare `log`
-   * as an `AppliedLog` to use `data` without a null check. Go: `FSM.Apply`.
+   * in UTC. Declare `log` as an `AppliedLog` to use `data` without a null check. Go: `FSM.Apply`.
    */
   apply(log: Log): unknown;
   /**

@@ -1,7 +1,7 @@
 import { requireSync } from '../../internal/callbacks.ts';
 import { assertOptions } from '../../internal/checks.ts';
 import { copyForUser, unpooledCopy } from '../../internal/slab.ts';
-import { copyTime, frozenTimestamp, Timestamp } from '../../internal/time/timestamp.ts';
+import { copyTime, copyTimeInUTC, Timestamp } from '../../internal/time/timestamp.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { NodeFailure } from '../node-status.ts';
 
@@ -65,8 +65,8 @@ export interface Log {
   /** Opaque bytes stored alongside the command, for middleware. An FSM gets `null` if empty. */
   readonly extensions: Uint8Array | null;
   /**
-   * When the entry was appended, by the leader's clock; Go's zero time if unset. An FSM gets a frozen
-   * copy, which entries with equal times may share: see {@link Timestamp}.
+   * When the entry was appended, by the leader's clock; Go's zero time if unset.
+   * An FSM gets its own copy, in UTC.
    */
   readonly appendedAt: Timestamp;
 }
@@ -131,7 +131,7 @@ export function copyCommand(data: Uint8Array | null): Uint8Array {
 /**
  * Copies an entry for the FSM, normalized to be identical on every server. Removes whatever depends
  * on the caller, transport or store: `Buffer` versus `Uint8Array`, `null` versus empty, the time
- * zone and extra fields. Consecutive copies with equal times share one frozen `appendedAt`.
+ * zone and extra fields.
  */
 export function copyLog({ index, term, type, data, extensions, appendedAt }: Log): AppliedLog {
   return {
@@ -140,7 +140,7 @@ export function copyLog({ index, term, type, data, extensions, appendedAt }: Log
     type,
     data: copyCommand(data),
     extensions: extensions?.length ? new Uint8Array(extensions) : null,
-    appendedAt: frozenTimestamp(appendedAt),
+    appendedAt: copyTimeInUTC(appendedAt),
   };
 }
 

@@ -1,11 +1,12 @@
+import { deepStrictEqual } from 'node:assert';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { TestCluster } from '../../dev/fixtures/runtime.ts';
-import { msgpackCodec } from '../../internal/codec/msgpack-codec.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import { persistToBytes } from '../../testing/fake/fake-snapshot.ts';
 import { type Codec, typed, typedFSM } from '../../typed.ts';
 import type { FSM } from '../ports/fsm.ts';
-import { newLog } from '../ports/log.ts';
+import { copyLog, newLog } from '../ports/log.ts';
 
 class Money {
   readonly #cents: number;
@@ -42,8 +43,7 @@ async function roundTrip(fsm: FSM): Promise<void> {
 describe.each([true, false])('a snapshot with immutableItems: %s', (immutableItems) => {
   it.each([
     ['a Money', new Money(500)],
-    ['a string that begins with a byte order mark', '\ufeffname,price'],
-    ['a string with a lone surrogate', '😀'.slice(0, 1)],
+    ['a Set', new Set()],
   ])('fails for %s, identifies the item and keeps the log', async (what, value) => {
     const fsm = typedFSM(
       listMachine(
@@ -107,55 +107,74 @@ it('waits for an asynchronous restore before it applies the next command', async
   await cluster.close();
 });
 
-describe('a Buffer in an item', () => {
-  it('fails to compile, because it is restored as a Uint8Array', async () => {
-    const list: [string, { body?: Buffer }][] = [['k', { body: Buffer.of(1) }]];
-    // @ts-expect-error restore() would not receive Buffers
+/** Describes everything that a state machine can observe about a value, including key order. */
+function observe(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  const entries = Object.entries(value).map(([key, part]) => [key, observe(part)]);
+  const time = value instanceof Date ? value.getTime() : null;
+  return [Object.getPrototypeOf(value), time, entries];
+}
+
+const anyText = fc.string({
+  unit: fc.constantFrom('a', '7', '"', '\\', '\0', 'é', '\ufeff', '\ud83d', '\ude00'),
+  size: 'medium',
+});
+const anyTimestamp = fc
+  .tuple(fc.integer(), fc.nat(999_999_999), fc.option(fc.integer({ min: -50_400, max: 50_400 })))
+  .map((fields) => new Timestamp(...fields));
+const anyState = fc.letrec((tie) => ({
+  value: fc.oneof(
+    { maxDepth: 4 },
+    fc.constantFrom(null, undefined, true, -0, new Date(Number.NaN)),
+    fc.oneof(fc.double(), fc.maxSafeInteger(), fc.bigInt(), fc.bigInt(-(2n ** 64n), 2n ** 64n)),
+    anyText,
+    fc.oneof(fc.date(), anyTimestamp),
+    fc.tuple(anyTimestamp, fc.date()).map(([time, date]) => {
+      time.setTime(date.getTime());
+      return time;
+    }),
+    fc.uint8Array().chain((bytes) => fc.constantFrom(bytes, Buffer.from(bytes).subarray(1))),
+    fc.array(tie('value')),
+    fc
+      .array(fc.tuple(fc.oneof(anyText, fc.constantFrom('__proto__', '0', '2')), tie('value')))
+      .map((entries) => Object.fromEntries(entries)),
+  ),
+})).value;
+
+describe('a restored state', () => {
+  it('behaves like the live one, and is written to the same bytes', async () => {
+    const items = fc.array(anyState.filter((item) => item !== undefined));
+    const property = fc.asyncProperty(items, fc.boolean(), async (live, immutableItems) => {
+      const list = [...live];
+      const fsm = typedFSM(listMachine(list, immutableItems));
+      const before = await persistToBytes(await fsm.snapshot());
+      await roundTrip(fsm);
+      deepStrictEqual(observe(list), observe(live));
+      deepStrictEqual(await persistToBytes(await fsm.snapshot()), before);
+    });
+    await fc.assert(property, runs(300));
+  });
+
+  it('keeps a Buffer, with its type, and half an emoji', async () => {
+    const list: [string, Buffer][] = [['abc😀'.slice(0, 4), Buffer.from('hi')]];
     await roundTrip(typedFSM(listMachine(list)));
-    expect(list).toStrictEqual([['k', { body: Uint8Array.of(1) }]]);
-    // @ts-expect-error the item type is inferred from snapshot()
-    typedFSM({ apply() {}, snapshot: () => new Map<string, Buffer>(), restore(_items) {} });
-    // @ts-expect-error the type arguments are explicit
-    typedFSM<number, void, Buffer>(listMachine([]));
-    // @ts-expect-error only restore() declares Buffers
-    typedFSM({ ...listMachine<Uint8Array>([]), restore(_items: AsyncIterable<Buffer>) {} });
+    expect(list.map(String)).toEqual(['abc\ud83d,hi']);
   });
 
-  it('stays a Buffer if parseItem converts it', async () => {
-    const list = [Buffer.of(1)];
-    const parseItem = (bytes: Uint8Array) => Buffer.from(bytes);
-    await roundTrip(typedFSM({ ...listMachine(list), parseItem }));
-    expect(list).toStrictEqual([Buffer.of(1)]);
-  });
-
-  it('compiles if restore() declares a Uint8Array, or with a codec', () => {
-    typedFSM({ ...listMachine<Uint8Array>([]), snapshot: () => [Buffer.of(1)] });
-    typedFSM(listMachine<Buffer>([]), { ...msgpackCodec, decode: (bytes) => Buffer.from(bytes) });
-  });
-
-  it('does not restrict generic or recursive item types', () => {
-    type Json = string | Json[] | { [key: string]: Json };
-    const generic = <Value>() => typedFSM(listMachine<[string, Value]>([]));
-    generic<number>();
-    typedFSM(listMachine<Json>([]));
+  it('keeps the entries that the state machine received', async () => {
+    const entry = newLog({ index: 1, data: Buffer.of(1), appendedAt: new Timestamp(5, 6_999_999) });
+    const live = [copyLog(entry), copyLog(entry)];
+    const list = [...live];
+    await roundTrip(typedFSM(listMachine(list)));
+    deepStrictEqual(observe(list), observe(live));
+    const distinctTimes = (logs: typeof live) => new Set(logs.map((log) => log.appendedAt)).size;
+    expect(distinctTimes(list)).toBe(distinctTimes(live));
   });
 });
 
-it('accepts log.appendedAt in commands, results and snapshots, and encodes it as a Date', async () => {
-  const times: Date[] = [];
-  const fsm = typedFSM({
-    ...listMachine(times),
-    apply(command: Date, { appendedAt }) {
-      times.push(command, appendedAt);
-      return appendedAt;
-    },
-  });
-  const data = fsm.encode(new Timestamp(1, 2_999_999, 3600));
-  const appendedAt = new Timestamp(5, 6_999_999);
-
-  const result = await fsm.apply(newLog({ index: 1, data, appendedAt }));
-  expect(result).toEqual(new Date(5006));
-  await roundTrip(fsm);
-  expect(times).toStrictEqual([new Date(1002), new Date(5006)]);
-  expect(times[1]).not.toBeInstanceOf(Timestamp);
+it('decodes a Buffer in a command as a Uint8Array, and a Timestamp as a Date', () => {
+  const commands: unknown[] = [];
+  const fsm = typedFSM({ ...listMachine([]), apply: (command: unknown) => commands.push(command) });
+  fsm.apply(newLog({ data: fsm.encode([Buffer.of(1), new Timestamp(1, 2_999_999, 3600)]) }));
+  deepStrictEqual(commands, [[Uint8Array.of(1), new Date(1002)]]);
 });

@@ -64,8 +64,6 @@ export interface StateMachine {
    * Replaces the entire state with a snapshot's items. It must consume all items, or the restore
    * fails. A failed restore stops the replica.
    *
-   * A `Buffer` is restored as a plain `Uint8Array`: declare it as one, or convert it in `parseItem`.
-   *
    * @param version the version that was passed to `snapshot`
    */
   restore(items: AsyncIterable<unknown>, version: number): MaybePromise<void>;

@@ -1,9 +1,10 @@
+import { deepStrictEqual } from 'node:assert';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, it } from 'vitest';
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { SimulatedReplicas } from '../../../dev/sim/replica/simulated-replicas.ts';
+import type { Log } from '../../../index.ts';
 import { RaftState } from '../../../raft/state.ts';
-import type { Machine, startReplica } from '../index.ts';
 import { decodeEntry } from './entry.ts';
 
 const anything = fc.anything({
@@ -73,17 +74,24 @@ it('rejects an entry with too many elements before decoding them', () => {
   expect(() => decodeEntry(entry)).toThrow(expect.objectContaining({ cause }));
 });
 
-it('rejects at compile time a machine that expects to restore Buffers', () => {
-  const machine = { apply() {}, snapshot: () => [], restore(_items: AsyncIterable<Buffer>) {} };
-  const options = { cluster: 'test', voter: false, join: [] } as const;
-  const parseItem = (bytes: Uint8Array) => Buffer.from(bytes);
-  void ((start: typeof startReplica) => [
-    // @ts-expect-error a Buffer is restored as a Uint8Array
-    start({ ...options, machine }),
-    // @ts-expect-error the same applies to additional machines
-    start({ ...options, machine: new List(), machines: { machine } }),
-    start({ ...options, machine: { ...machine, parseItem } }),
-    <M extends Machine>(generic: M) =>
-      start({ ...options, machine: generic, machines: { generic } }),
-  ]);
+it('restores the Buffers, strings and times that apply() derived, on every replica', async () => {
+  class Previews extends List {
+    override apply(text: unknown, log?: Log): void {
+      this.values.push([Buffer.from(String(text)), String(text).slice(0, 1), log?.appendedAt]);
+    }
+  }
+  const machine = () => new Previews();
+  const replicas = new SimulatedReplicas({ seed: 1, ids: ['a', 'b'], machine });
+  replicas.start();
+  await replicas.allReady();
+  await replicas.call(replicas.get('a'), async (node) => {
+    await node.apply('', '😀', 0);
+    await node.raft?.snapshot();
+  });
+  const live = replicas.get('a').machine?.values;
+  for (const replica of replicas.replicas) replicas.crash(replica);
+  replicas.start();
+  await replicas.allReady();
+  expect(live).toHaveLength(1);
+  for (const { machine } of replicas.replicas) deepStrictEqual(machine?.values, live);
 });

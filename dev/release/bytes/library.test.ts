@@ -227,6 +227,31 @@ describe('library formats', () => {
     ]);
   });
 
+  it('writes and reads the tagged values of typed snapshots in the recorded format', async ({
+    expect,
+  }) => {
+    const items: unknown[] = [
+      Buffer.from('hi'),
+      [new Timestamp(5, 6_999_999, -3600), new Timestamp(1_700_000_000, 1)],
+      { '\ufeffkey': 'half \ud83d' },
+      new Date(Number.NaN),
+      [2n ** 64n, -(2n ** 70n)],
+    ];
+    const restored: unknown[] = [];
+    const fsm = typedFSM<unknown, null, unknown>({
+      apply: () => null,
+      snapshot: () => items,
+      async restore(all) {
+        for await (const item of all) restored.push(item);
+      },
+    });
+    const { raft, state, open } = await applyAndSnapshot(fsm);
+    await fsm.restore((await open()).reader);
+    await raft.shutdown();
+    await expectRecorded(expect, 'typed-tags', state[0], [formatBytes(state)]);
+    expect(restored).toStrictEqual(items);
+  });
+
   it('writes checkpoints in the recorded format', async ({ expect }) => {
     const { raft, state } = await applyAndSnapshot(newDurableFSM());
     await raft.shutdown();

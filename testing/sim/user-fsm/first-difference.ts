@@ -45,7 +45,7 @@ function decode(bytes: Uint8Array): Decoded {
   if (isText(text)) return attempt(() => ({ value: JSON.parse(text) })) ?? { text };
   const items = attempt(() => itemsOf(bytes));
   if (items !== undefined) return { value: items };
-  const value = attempt(() => msgpackCodec.decode(bytes));
+  const value = attempt(() => msgpackCodec.decodeItem(bytes));
   // Accept only objects, since arbitrary bytes can decode as a msgpack number.
   return typeof value === 'object' && value !== null ? { value } : null;
 }

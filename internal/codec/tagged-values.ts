@@ -1,0 +1,61 @@
+/**
+ * The snapshot encoding of values that plain msgpack would change or cannot hold: a map with one
+ * integer key, `{ tag: content }`. No object has such a key. Extension types are not used, because
+ * msgpackr's decoders for them are process-wide and belong to the application.
+ */
+
+import { MsgpackError } from '../msgpack/error.ts';
+import { Timestamp } from '../time/timestamp.ts';
+import { isBytes } from '../type-guards.ts';
+
+/** These numbers are part of the snapshot format. */
+export const Tag = { Buffer: 0, Timestamp: 1, String: 2, InvalidDate: 3, BigInt: 4 } as const;
+export const MAX_TAG = Tag.BigInt;
+
+/** Returns a tagged value for msgpackr to encode. */
+export function tagged(tag: number, content: unknown): Map<number, unknown> {
+  return new Map([[tag, content]]);
+}
+
+/** Returns the value that {@link tagged} stands for, or throws a `MsgpackError`. */
+export function untag(tag: number, content: unknown): unknown {
+  const value = valueOfTag(tag, content);
+  if (value === null) throw new MsgpackError(`the content of tag ${tag} is invalid`);
+  return value;
+}
+
+function valueOfTag(tag: number, content: unknown): unknown {
+  if (tag === Tag.Buffer) return isBytes(content) ? bufferOf(content) : null;
+  if (tag === Tag.Timestamp) return Array.isArray(content) ? timestampOf(content) : null;
+  if (tag === Tag.InvalidDate) return content === null ? new Date(Number.NaN) : null;
+  if (typeof content !== 'string') return null;
+  return tag === Tag.String ? stringOf(content) : bigintOf(content);
+}
+
+function bufferOf(bytes: Uint8Array): Uint8Array {
+  // Browsers have no `Buffer`.
+  return globalThis.Buffer?.from(bytes.buffer, bytes.byteOffset, bytes.length) ?? bytes;
+}
+
+function timestampOf(fields: readonly unknown[]): Timestamp | null {
+  const [timeMs, nanoseconds, zone] = fields;
+  const hasTime = typeof timeMs === 'number' && typeof nanoseconds === 'number';
+  if (fields.length !== 3 || !hasTime || (zone !== null && typeof zone !== 'number')) return null;
+  const time = new Timestamp(0, nanoseconds, zone);
+  // Unlike the timestamp's own setter, this leaves `nanoseconds` alone.
+  Date.prototype.setTime.call(time, timeMs);
+  return time;
+}
+
+function stringOf(json: string): string | null {
+  try {
+    return json.startsWith('"') ? JSON.parse(json) : null;
+  } catch {
+    return null;
+  }
+}
+
+function bigintOf(hex: string): bigint | null {
+  if (!/^-?[0-9a-f]+$/.test(hex)) return null;
+  return hex.startsWith('-') ? -BigInt(`0x${hex.slice(1)}`) : BigInt(`0x${hex}`);
+}
