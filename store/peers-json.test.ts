@@ -106,7 +106,45 @@ describe('readConfigJSON', () => {
     expect(servers).toEqual([{ suffrage: Voter, id: 'a', address: 'a:1' }]);
   });
 
+  const withSecond = async (fields: string) =>
+    readConfigJSON(
+      await writePeersFile(`[{"id":"a","address":"a:1"},{"id":"b","address":"b:1",${fields}}]`),
+    );
+
   it.each([
+    ['nonVoter', 'true'],
+    ['non-voter', '"true"'],
+    ['non_votr', 'true'],
+    ['isNonvoter', 'true'],
+    ['Suffrage', '1'],
+    ['suffrage', '"Nonvoter"'],
+    ['voter', 'false'],
+    ['isLearner', 'true'],
+    ['role', '"non-voter"'],
+  ])('names the key that was meant by "%s": %s', async (key, value) => {
+    await expect(withSecond(`"${key}":${value}`)).rejects.toMatchObject({
+      code: 'ERR_PEERS_JSON',
+      message: `malformed peers.json: peers[1] has the key "${key}", did you mean "non_voter": true?`,
+    });
+  });
+
+  it.each([
+    ['"nonVoter":false', Voter],
+    ['"Suffrage":0,"voter":true,"role":"leader"', Voter],
+    ['"suffrage":null,"name":"b","host":"b","note":"x","router":true', Voter],
+    ['"non_voter":true,"Suffrage":"Nonvoter","voter":false', Nonvoter],
+  ])('ignores the harmless keys in %s', async (fields, suffrage) => {
+    expect((await withSecond(fields)).servers[1]).toEqual({ id: 'b', address: 'b:1', suffrage });
+  });
+
+  it('names UTF-16 as the cause', async () => {
+    const path = await writePeersFile(Buffer.from('\ufeff[{"id":"a","address":"a:1"}]', 'utf16le'));
+    await expect(readConfigJSON(path)).rejects.toThrow('UTF-16: save it as UTF-8');
+  });
+
+  it.each([
+    ['[{"node_id":"a","address":"a:1"}]', 'has the key "node_id", did you mean "id"?'],
+    ['[{"id":"a","addr":"a:1"}]', 'has the key "addr", did you mean "address"?'],
     ['["a"]', 'peers[0] must be an object, got "a"'],
     ['[[]]', 'peers[0] must be an object, got an array'],
     ['[{"id":7,"address":"a:1"}]', 'peers[0].id must be a string, got 7'],

@@ -1,3 +1,5 @@
+import { describe, invalidArgument } from '../internal/checks.ts';
+import { editDistance } from '../internal/edit-distance.ts';
 import { needsNode } from '../internal/needs-node.ts';
 import {
   assertBoolean,
@@ -41,6 +43,7 @@ function parseServers(text: string, readServer: Validator<Server>): Configuratio
   const trimmed = text.trimStart();
   let servers: Server[] = [];
   try {
+    if (text.includes('[\0')) throw new Error('it is in UTF-16: save it as UTF-8');
     if (!/^null(?!\S)/.test(trimmed)) {
       servers = listOf(readServer)('peers', JSON.parse(trimmed.slice(0, endOfArray(trimmed))));
     }
@@ -66,6 +69,37 @@ export function parsePeersJSON(text: string): Configuration {
   });
 }
 
+/** Returns whether a field asks for a vote, or `null` if it is about something else. */
+function wantsVote(word: string, value: unknown): boolean | null {
+  const text = String(value).toLowerCase();
+  if (word === 'suffrage') return text === '0' || text === 'voter';
+  if (word === 'role' && /^(non.?voter|learner)$/.test(text)) return false;
+  const isSet = !['false', '0', 'no', ''].includes(text);
+  if (/^vot(er?|ing)$/.test(word)) return isSet;
+  const isNegative = /^(nonvoting|learner|readreplica)$/.test(word);
+  return isNegative || editDistance(word, 'nonvoter') <= 2 ? !isSet : null;
+}
+
+/** Returns the key that was meant, if ignoring a field makes `server` differ from what it says. */
+function intendedKey(key: string, value: unknown, server: Server): string | null {
+  const word = key.toLowerCase().replaceAll(/^is|[^a-z]/g, '');
+  if (server.id === '' && /^(node|server|local)?(id|name)$/.test(word)) return 'id';
+  if (server.address === '' && /add?r|host/.test(word)) return 'address';
+  const isVoter = server.suffrage === ServerSuffrage.Voter;
+  return wantsVote(word, value) === !isVoter ? 'non_voter' : null;
+}
+
+/** Go ignores every unknown key, so `"nonVoter": true` silently makes a voter. */
+function checkUnknownKeys(name: string, entry: object, server: Server): void {
+  for (const [key, value] of Object.entries(entry)) {
+    if (value === null || ['id', 'address', 'non_voter'].includes(key.toLowerCase())) continue;
+    const meant = intendedKey(key, value, server);
+    if (meant === null) continue;
+    const form = meant === 'non_voter' ? `: ${server.suffrage === ServerSuffrage.Voter}` : '';
+    throw invalidArgument(`${name} has the key ${describe(key)}, did you mean "${meant}"${form}?`);
+  }
+}
+
 /**
  * Parses a `peers.json` such as `[{"id":"a","address":"a:1","non_voter":false}]`, where `non_voter`
  * is optional. Go: the parsing half of `ReadConfigJSON`.
@@ -77,12 +111,13 @@ function parseConfigJSON(text: string): Configuration {
   return parseServers(text, (name, entry) => {
     const field = readGoObject(name, entry ?? {});
     const { Nonvoter, Voter } = ServerSuffrage;
-    const suffrage = field('non_voter', assertBoolean, false) ? Nonvoter : Voter;
-    return {
-      suffrage,
+    const server = {
+      suffrage: field('non_voter', assertBoolean, false) ? Nonvoter : Voter,
       id: field('id', assertString, ''),
       address: field('address', assertString, ''),
     };
+    checkUnknownKeys(name, entry ?? {}, server);
+    return server;
   });
 }
 
@@ -111,8 +146,9 @@ export async function readPeersJSON(path: string): Promise<Configuration> {
 
 /**
  * Reads a `peers.json`, which is a JSON array of `{"id", "address", "non_voter"}` objects.
- * `non_voter` defaults to false. Keys are case-insensitive; unknown keys and text after the array
- * are ignored. Go: `ReadConfigJSON`.
+ * `non_voter` defaults to false. Keys are case-insensitive. Text after the array is ignored, and so
+ * are unknown keys, unless one contradicts the result, such as `"nonVoter": true`.
+ * Go: `ReadConfigJSON`.
  *
  * @param path the path of a UTF-8 file
  * @returns the configuration to pass to `recoverCluster`; rejects with `ERR_PEERS_JSON` if the file
