@@ -7,9 +7,21 @@ import { isBytes, isDate } from './type-guards.ts';
  */
 export const QUORATE = 'npx --no-install quorate';
 
+const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+
 /** Strips control and format characters from untrusted text, to prevent terminal injection. */
 export function printable(text: string): string {
-  return text.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '');
+  return text.replaceAll(UNPRINTABLE, '');
+}
+
+const ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+
+/** Spells out what {@link printable} would strip from an ID, so that it can be seen and typed. */
+export function escapeName(name: string): string {
+  return name.replaceAll(
+    UNPRINTABLE,
+    (one) => ESCAPES[one] ?? `\\u{${one.codePointAt(0)?.toString(16)}}`,
+  );
 }
 
 /** Truncates text to `maxLength` characters plus "...", and strips control characters. */

@@ -23,6 +23,10 @@ export function fromTypeGuard<T>(
 export const assertNonEmptyString: Validator<string> = (name, value) =>
   typeof value === 'string' && value !== '' ? value : throwInvalid(name, 'a string', value);
 
+/** Validates and trims a name or an address, which may come from a file or a list. */
+export const readTrimmed: Validator<string> = (name, value) =>
+  assertNonEmptyString(name, value).trim() || throwInvalid(name, 'more than spaces', value);
+
 /** Validates a string, which may be empty. */
 export const assertString = fromTypeGuard('a string', (value) => typeof value === 'string');
 

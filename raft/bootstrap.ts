@@ -7,6 +7,7 @@ import type { ConfigurationInput } from './configuration.ts';
 import { checkConfiguration } from './configuration.ts';
 import { configurationProposal } from './core/membership/configuration-entries.ts';
 import { performStep } from './errors.ts';
+import { checkNewMembers } from './new-members.ts';
 import type { LogStore, MaybePromise } from './ports/log.ts';
 import type { SnapshotStore } from './ports/snapshot.ts';
 import {
@@ -79,6 +80,7 @@ export async function storesHaveState(
  * @returns resolves when the configuration is durable. Errors:
  * - `ErrCantBootstrap`: the stores already contain state
  * - `ERR_INVALID_CONFIG`, `ERR_INVALID_CONFIGURATION`
+ * - `ERR_INVALID_ADDRESS`: `trans` could never dial one of the addresses
  * - `ERR_BOOTSTRAP`: the step named in the message failed; the call can be retried
  */
 export async function bootstrapCluster(
@@ -110,6 +112,7 @@ async function bootstrapStores(
     storesHaveState(logs, stable, snaps),
   );
   if (hasState) throw new ErrCantBootstrap();
+  checkNewMembers(trans, members.servers);
   await step('failed to save current term', () => stable.setUint64(KEY_CURRENT_TERM, 1));
   const proposal = configurationProposal(members, trans, conf.protocolVersion < 3);
   await step('failed to append configuration entry to log', () =>

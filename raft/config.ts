@@ -14,6 +14,7 @@ import {
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { type Random, systemRandom } from '../internal/random.ts';
+import { checkDuration, MAX_DURATION_MS } from '../internal/time/check-duration.ts';
 import { type Clock, checkClock, hasFakeTimers, systemClock } from '../internal/time/clock.ts';
 import { formatDuration } from '../internal/time/duration.ts';
 import {
@@ -71,8 +72,8 @@ export interface Config {
    */
   electionTimeout: number;
   /**
-   * How long an idle leader waits before sending followers the latest commit index. At least 1 ms.
-   * Default: 50.
+   * How long an idle leader waits before sending followers the latest commit index. From 1 ms to
+   * 1 hour. Default: 50.
    */
   commitTimeout: number;
   /** The maximum number of entries per AppendEntries or FSM batch, from 1 to 1024. Default: 64. */
@@ -151,8 +152,8 @@ export interface Config {
   /**
    * The upper bound of the randomized wait before an election, in milliseconds. The lower bound is
    * `heartbeatTimeout` for a follower and `electionTimeout` for a candidate. Raise it if split
-   * votes are frequent. Must exceed `electionTimeout`. Default: twice the lower bound. No Go
-   * equivalent.
+   * votes are frequent. Above `electionTimeout`, and at most 2 days. Default: twice the lower
+   * bound. No Go equivalent.
    */
   electionTimeoutMax?: number;
   /**
@@ -330,11 +331,8 @@ const VALIDATORS: Readonly<Record<keyof Config, Validator<unknown>>> = {
   random: withMethods('next'),
 };
 
-/**
- * One day. This limit catches Go durations that were passed in nanoseconds: even 100 ms, written in
- * nanoseconds, exceeds it.
- */
-const MAX_ELECTION_TIMEOUT_MS = 86_400_000;
+/** One hour, because the default of 50 ms is less than a day when written in nanoseconds. */
+const MAX_COMMIT_TIMEOUT_MS = 3_600_000;
 
 /** The keys that a config may have. */
 const CONFIG_KEYS: readonly string[] = Object.keys(VALIDATORS);
@@ -371,13 +369,14 @@ export function validateConfig(config: Config): void {
   if (config.localID === '') throw invalidConfig('LocalID cannot be empty');
   if (config.heartbeatTimeout < 5) throw invalidConfig('HeartbeatTimeout is too low');
   if (config.electionTimeout < 5) throw invalidConfig('ElectionTimeout is too low');
-  if (config.electionTimeout > MAX_ELECTION_TIMEOUT_MS) {
-    const text = `ElectionTimeout must be at most ${MAX_ELECTION_TIMEOUT_MS} milliseconds`;
+  if (config.electionTimeout > MAX_DURATION_MS) {
+    const text = `ElectionTimeout must be at most ${MAX_DURATION_MS} milliseconds`;
     throw invalidConfig(
       `${text}, got ${config.electionTimeout}: convert Go durations from nanoseconds`,
     );
   }
   if (config.commitTimeout < 1) throw invalidConfig('CommitTimeout is too low');
+  checkDuration('CommitTimeout', config.commitTimeout, MAX_COMMIT_TIMEOUT_MS);
   if (config.maxAppendEntries <= 0) throw invalidConfig('MaxAppendEntries must be positive');
   if (config.maxAppendEntries > 1024) throw invalidConfig('MaxAppendEntries is too large');
   if (config.snapshotInterval < 5) throw invalidConfig('SnapshotInterval is too low');
@@ -385,8 +384,8 @@ export function validateConfig(config: Config): void {
   if ((config.diskTimeout ?? 5) < 5) throw invalidConfig('DiskTimeout is too low');
   if ((config.slowApplyThreshold ?? 0) < 0) throw invalidConfig('SlowApplyThreshold is too low');
   const { restoreGracePeriod = DEFAULT_RESTORE_GRACE_MS } = config;
-  if (restoreGracePeriod < 0 || restoreGracePeriod > MAX_ELECTION_TIMEOUT_MS) {
-    const text = `RestoreGracePeriod must be from 0 to ${MAX_ELECTION_TIMEOUT_MS} milliseconds`;
+  if (restoreGracePeriod < 0 || restoreGracePeriod > MAX_DURATION_MS) {
+    const text = `RestoreGracePeriod must be from 0 to ${MAX_DURATION_MS} milliseconds`;
     throw invalidConfig(`${text}, got ${restoreGracePeriod}`);
   }
   if (config.leaderLeaseTimeout > config.heartbeatTimeout) {
@@ -402,6 +401,7 @@ export function validateConfig(config: Config): void {
     );
   }
   const { electionTimeout, electionTimeoutMax = Number.POSITIVE_INFINITY } = config;
+  checkDuration('ElectionTimeoutMax', electionTimeoutMax, 2 * MAX_DURATION_MS);
   if (electionTimeoutMax <= electionTimeout) {
     throw invalidConfig(
       `ElectionTimeoutMax (${formatDuration(electionTimeoutMax)}) must be greater than ` +

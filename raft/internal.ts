@@ -37,6 +37,7 @@ export {
 export { failureOf } from './failure.ts';
 export { assertNoWorkerThread, declareCapabilities } from './fsm-capabilities.ts';
 export { rejectedFuture, SettableFuture } from './future.ts';
+export { checkNewID, visibleID } from './new-members.ts';
 export {
   type DiskStall,
   REJECTION_WINDOW_MS,

@@ -21,6 +21,19 @@ describe('loadOrCreateServerID', () => {
     expect(await hasExistingState(store, store, newInmemSnapshotStore())).toBe(false);
   });
 
+  it.each(['node1\n', '\ufeffnode1\r\n', ' node1 '])('trims the name %j', async (name) => {
+    expect(await loadOrCreateServerID(newInmemStore(), name)).toMatch(/^node1-[0-9a-f]{8}$/);
+  });
+
+  it.each(['\n', 'two\nlines'])('rejects the name %j only if it needs a new ID', async (name) => {
+    const store = newInmemStore();
+    await expect(loadOrCreateServerID(store, name)).rejects.toMatchObject({
+      code: 'ERR_INVALID_ARGUMENT',
+    });
+    const id = await loadOrCreateServerID(store, 'node1');
+    expect(await loadOrCreateServerID(store, name)).toBe(id);
+  });
+
   it('returns one ID to concurrent calls', async () => {
     const store = newInmemStore();
     const [one, other] = await Promise.all([1, 2].map(() => loadOrCreateServerID(store, 'node1')));

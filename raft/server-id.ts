@@ -5,6 +5,8 @@ import { assertNonEmptyString } from '../internal/validators.ts';
 import { assertServerName, checkComponents, MAX_NAME_BYTES } from './arguments.ts';
 import type { ServerID } from './configuration.ts';
 import { performStep } from './errors.ts';
+import { visibleID } from './new-members.ts';
+import type { MaybePromise } from './ports/log.ts';
 import {
   IDENTITY,
   KEY_CURRENT_TERM,
@@ -31,7 +33,7 @@ const latestCalls = new WeakMap<StableStore, Promise<unknown>>();
  * | The store | Result |
  * | --- | --- |
  * | Has a recorded ID | That ID, even if `name` has changed |
- * | Is empty | `name` with a random suffix, such as `node1-5f3a9c0e`. The ID is recorded durably, and `hasExistingState` remains false. |
+ * | Is empty | `name`, trimmed, with a random suffix, such as `node1-5f3a9c0e`. The ID is recorded durably, and `hasExistingState` remains false. |
  * | Has a term but no recorded ID, as after an import from Go | `name`, unchanged. `newRaft` records it if the configuration lists that ID at the server's address. |
  *
  * The protection has three conditions:
@@ -47,7 +49,8 @@ const latestCalls = new WeakMap<StableStore, Promise<unknown>>();
  * @param stable the stable store that you will pass to `newRaft`
  * @param name a readable prefix for a new ID, such as the host name; 1 to 503 bytes
  * @returns the server ID. Errors:
- * - `ERR_INVALID_ARGUMENT`: `stable` is not a stable store, or `name` is empty or too long
+ * - `ERR_INVALID_ARGUMENT`: `stable` is not a stable store, or `name` is empty, too long or has a
+ *   control character
  * - `ERR_STARTUP`: the store cannot be read or written; see the error's `cause`
  */
 export async function loadOrCreateServerID(stable: StableStore, name: string): Promise<ServerID> {
@@ -63,17 +66,24 @@ export async function loadOrRecordServerID(
   checkComponents({ stable });
   checkName(name, MAX_NAME_BYTES - suffix.length);
   const previous = latestCalls.get(stable);
-  const call = performStep('ERR_STARTUP', 'failed to load or create the server ID', async () => {
-    await previous;
-    const identity = await readRecord(stable, IDENTITY);
-    if (identity.serverID !== '') return identity.serverID;
-    if ((await readUint64(stable, KEY_CURRENT_TERM)) > 0) return name;
-    const serverID = name + suffix;
-    await writeRecord(stable, IDENTITY, { ...identity, serverID });
-    return serverID;
-  });
+  const call = Promise.resolve(previous).then(() => loadOrRecord(stable, name, suffix));
   latestCalls.set(stable, Promise.allSettled([call]));
   return await call;
+}
+
+async function loadOrRecord(stable: StableStore, name: string, suffix: string): Promise<ServerID> {
+  const step = <T>(work: () => MaybePromise<T>): Promise<T> =>
+    performStep('ERR_STARTUP', 'failed to load or create the server ID', work);
+  const identity = await step(() => readRecord(stable, IDENTITY));
+  if (identity.serverID !== '') return identity.serverID;
+  if ((await step(() => readUint64(stable, KEY_CURRENT_TERM))) > 0) return name;
+  const prefix = name.trim();
+  if (prefix === '' || visibleID(prefix) !== prefix) {
+    throwInvalid('name', 'one line of text without control characters', name);
+  }
+  const serverID = prefix + suffix;
+  await step(() => writeRecord(stable, IDENTITY, { ...identity, serverID }));
+  return serverID;
 }
 
 function checkName(name: string, maxBytes: number): void {
@@ -81,7 +91,7 @@ function checkName(name: string, maxBytes: number): void {
   if (utf8(name).length > maxBytes) {
     throwInvalid('name', `a string of at most ${maxBytes} bytes`, name);
   }
-  assertServerName('name', name);
+  assertServerName('name', name.trim());
 }
 
 /** Avoids `Math.random`, which repeats its values if a test or a V8 flag fixes the seed. */

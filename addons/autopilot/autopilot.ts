@@ -10,12 +10,14 @@ import { ComponentLogger } from '../../internal/log/component-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { captureAsyncContext } from '../../internal/time/async-context.ts';
+import { checkDuration, MAX_DURATION_MS } from '../../internal/time/check-duration.ts';
 import { type Clock, checkClock, systemClock } from '../../internal/time/clock.ts';
 import { paced } from '../../internal/time/turn-budget.ts';
 import { assertFiniteNumber, assertString } from '../../internal/validators.ts';
 import {
   assertServerName,
   checkComponents,
+  checkNewID,
   errors,
   RaftState,
   ServerSuffrage,
@@ -158,6 +160,7 @@ export class Autopilot {
     const configuration = now.configuration();
     const member = serverOf(configuration, id);
     if (member?.address === address) return;
+    if (member === undefined) checkNewID(id); // before another member is removed for its sake
     let index = now.index();
     const other = configuration.servers.find((known) => known.address === address);
     if (other !== undefined) {
@@ -292,6 +295,8 @@ export function newAutopilot(
   }
   assertFiniteNumber('updateInterval', updateIntervalMs);
   assertFiniteNumber('reconcileInterval', reconcileIntervalMs);
+  checkDuration('updateInterval', updateIntervalMs, MAX_DURATION_MS, invalidArgument);
+  checkDuration('reconcileInterval', reconcileIntervalMs, MAX_DURATION_MS, invalidArgument);
   const logger = new ComponentLogger('autopilot', options.logger);
   const intervals = { updateIntervalMs, reconcileIntervalMs };
   return new Autopilot({ raft, app, promoter, logger, clock, ...intervals });

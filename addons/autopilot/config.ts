@@ -1,4 +1,5 @@
 import { invalidConfig } from '../../internal/checks.ts';
+import { checkDuration } from '../../internal/time/check-duration.ts';
 
 /**
  * Autopilot's cleanup policy and health thresholds. Go: `Config`.
@@ -43,5 +44,7 @@ export function withDefaults(given: Partial<AutopilotConfig>): AutopilotConfig {
     const text = `${name}: expected a non-negative number, got ${config[name]}`;
     throw invalidConfig(text);
   }
+  checkDuration('lastContactThreshold', config.lastContactThreshold);
+  checkDuration('serverStabilizationTime', config.serverStabilizationTime);
   return config;
 }

@@ -5,6 +5,7 @@ import { copyBytes } from '../../internal/bytes.ts';
 import { assertOptions, checkObject, throwInvalidSecret } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { quoteAddress } from '../../internal/redact.ts';
+import { checkDuration, MAX_DURATION_MS } from '../../internal/time/check-duration.ts';
 import { isBytes, isError } from '../../internal/type-guards.ts';
 import { assertBoolean, assertString, listOf, oneOf, optional } from '../../internal/validators.ts';
 import { type HostPort, splitHostPort } from '../../transport/internal.ts';
@@ -78,7 +79,8 @@ function configError(text: string): GossipError {
 }
 
 /** Splits `host:port`; the port may be missing. */
-export function splitAddress(address: string): HostPort {
+export function splitAddress(given: string): HostPort {
+  const address = given.trim();
   // Seeds are logged, so reject a URL with credentials instead of treating it as a host name.
   if (/[@?]/.test(address))
     throw configError(`expected host or host:port, got ${quoteAddress(address)}`);
@@ -168,6 +170,9 @@ export function resolveProfile({ profile = 'lan', config }: GossipOptions): Goss
     if (typeof value === 'number' && value >= min) continue;
     throw configError(`config.${name} must be a number of ${min} or more, got ${value}`);
   }
+  // The other durations may be very long on purpose, to disable a feature or never forget a member.
+  for (const name of ['probeInterval', 'probeTimeout', 'gossipInterval', 'tcpTimeout'] as const)
+    checkDuration(`config.${name}`, all[name], MAX_DURATION_MS, configError);
   if (all.probeTimeout < all.probeInterval) return all;
   throw configError('config.probeTimeout must be less than config.probeInterval');
 }

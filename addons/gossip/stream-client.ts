@@ -1,4 +1,5 @@
 import net from 'node:net';
+import { clampDelayMs } from '../../internal/time/clock.ts';
 import { catchListenerErrors } from '../../transport/internal.ts';
 import type { Endpoint } from './core/address.ts';
 import type { WireOptions } from './messages.ts';
@@ -27,7 +28,7 @@ export class StreamClient {
       this.#sockets.add(socket);
       const timer = setTimeout(() => {
         socket.destroy(new Error(`no response within ${timeoutMs} ms`));
-      }, timeoutMs);
+      }, clampDelayMs(timeoutMs));
       catchListenerErrors(socket, (error) => socket.destroy(error));
       socket.on('error', reject);
       socket.on('close', () => {

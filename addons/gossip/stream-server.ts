@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import net from 'node:net';
+import { clampDelayMs } from '../../internal/time/clock.ts';
 import { catchListenerErrors, type HostPort } from '../../transport/internal.ts';
 import type { WireOptions } from './messages.ts';
 import { GossipError } from './wire/errors.ts';
@@ -90,7 +91,7 @@ export class StreamServer {
     const reader = new StreamReader(wire, 'request', decompressionBudget);
     // Incoming data does not reset the timer, so a client cannot hold a stream open by trickling
     // bytes.
-    const timer = setTimeout(() => this.#drop(stream), timeoutMs);
+    const timer = setTimeout(() => this.#drop(stream), clampDelayMs(timeoutMs));
     catchListenerErrors(socket, (error) => {
       onError(error);
       this.#drop(stream);

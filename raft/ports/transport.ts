@@ -123,6 +123,8 @@ export interface Transport {
    * copy of quorate that created a built-in transport.
    */
   readonly sharedRead?: SharedRead | undefined;
+  /** @internal Throws `ERR_INVALID_ADDRESS` if no request could ever reach `address`. */
+  assertDialable?(address: ServerAddress): void;
   /** @internal Caches the DNS result for `peer`, so that a later dial need not wait for DNS. */
   prefetchDNS?(peer: PeerName, signal: AbortSignal): Promise<void>;
   /** Returns the channel of incoming requests, the same on every call. Go: `Transport.Consumer`. */

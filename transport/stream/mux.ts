@@ -76,6 +76,7 @@ export class Mux {
         if (this.#layers.size === 0) await this.#close();
       },
       dial: (address, timeout, signal) => this.#dial(header, address, timeout, signal),
+      assertDialable: port.assertDialable?.bind(port),
       prefetchDNS: port.prefetchDNS?.bind(port),
       ...(supportsLogger(port) && { useLogger: (logger: Logger) => port.useLogger(logger) }),
     };

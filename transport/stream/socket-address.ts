@@ -19,17 +19,28 @@ export interface HostPort {
   readonly port: number;
 }
 
+/** What is left of a URL, a list, a template or a file. Resolvers differ in what else they accept. */
+const NOT_IN_HOST = /[\s\p{Cc}\p{Cf}/\\,;=?#"`${}<>]/u;
+
 /** Parses `host:port` or `[ipv6]:port`. Throws `ERR_INVALID_ADDRESS` for anything else. */
 export function splitHostPort(address: string): HostPort {
   const match = /^(?:\[([^\]]*)\]|([^:@[\]]*)):(\d{1,5})$/.exec(address);
   const port = Number(match?.[3]);
-  if (match === null || !(port <= 65_535)) {
+  const host = match?.[1] ?? match?.[2] ?? '';
+  if (match === null || !(port <= 65_535) || NOT_IN_HOST.test(host)) {
     throw new RaftError(
       'ERR_INVALID_ADDRESS',
       `expected an address of the form host:port or [ipv6]:port, got ${quoteAddress(address)}`,
     );
   }
-  return { host: match[1] ?? match[2] ?? '', port };
+  return { host, port };
+}
+
+/** Throws `ERR_INVALID_ADDRESS` unless a TCP connection to `address` could ever succeed. */
+export function assertDialable(address: ServerAddress): void {
+  if (splitHostPort(address).port !== 0) return;
+  const text = `expected an address with a port other than 0, got ${quoteAddress(address)}`;
+  throw new RaftError('ERR_INVALID_ADDRESS', text);
 }
 
 /** Formats an address; the inverse of {@link splitHostPort}. */
@@ -71,17 +82,23 @@ function isDualStack(host: string, advertise: ServerAddress | null): boolean {
   return advertise !== null && !net.isIPv4(splitHostPort(advertise).host);
 }
 
+/** An address from a file ends in a line break. {@link splitHostPort} reports a wrong type. */
+function trimAddress<T>(address: string | T): string | T {
+  return typeof address === 'string' ? address.trim() : address;
+}
+
 /**
- * Binds `server` to `bindAddr` and resolves with the address to advertise. Closes the server and
+ * Binds `server` to `givenBind` and resolves with the address to advertise. Closes the server and
  * rejects if that address is not advertisable. Rejects with `ERR_OPEN_FILE_LIMIT` if the file
  * descriptor limit is too low.
  */
 export async function listenOn(
   server: net.Server,
-  bindAddr: string,
-  advertise: ServerAddress | null,
+  givenBind: string,
+  givenAdvertise: ServerAddress | null,
 ): Promise<ServerAddress> {
-  const { host, port } = splitHostPort(bindAddr);
+  const { host, port } = splitHostPort(trimAddress(givenBind));
+  const advertise = trimAddress(givenAdvertise);
   checkOpenFiles();
 
   // Without `exclusive`, node:cluster workers would share the port and get each other's requests.

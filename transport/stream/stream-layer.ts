@@ -101,6 +101,8 @@ export interface StreamLayer {
    * @param signal cancels the dial when aborted
    */
   dial(address: ServerAddress, timeout: number, signal?: AbortSignal): Promise<StreamConnection>;
+  /** @internal Throws `ERR_INVALID_ADDRESS` if `dial` could never reach `address`. */
+  readonly assertDialable?: ((address: ServerAddress) => void) | undefined;
   /** @internal Caches the DNS result for `address`, so that a later dial need not wait for DNS. */
   readonly prefetchDNS?:
     | ((address: ServerAddress, signal: AbortSignal) => Promise<void>)

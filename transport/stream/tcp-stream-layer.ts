@@ -9,7 +9,7 @@ import { newTransportOver } from '../network/new-network-transport.ts';
 import { maxIncomingConnections } from '../network/open-files.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { type HostLookup, hostLookup } from './host-lookup.ts';
-import { isLoopback, listenOn } from './socket-address.ts';
+import { assertDialable, isLoopback, listenOn } from './socket-address.ts';
 import { openSocket, SocketConnection, socketOptions } from './socket-connection.ts';
 import type { StreamConnection, StreamLayer } from './stream-layer.ts';
 
@@ -84,6 +84,11 @@ export class TCPStreamLayer implements StreamLayer {
       closing: this.#closing.signal,
     } as const;
     return openSocket((options) => net.connect(options), dialOptions);
+  }
+
+  /** @internal */
+  assertDialable(address: ServerAddress): void {
+    assertDialable(address);
   }
 
   /** @internal */

@@ -28,7 +28,7 @@ import { checkDialedHost } from './member-credentials.ts';
 import { describePeer, MAX_QUOTED_LENGTH, verifiedPeerCertificate } from './peer-certificate.ts';
 import type { TLSOptions } from './read-tls-options.ts';
 import { Reconnector, trustOf } from './reconnector.ts';
-import { joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
+import { assertDialable, joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
 import {
   openSocket,
   SocketConnection,
@@ -220,6 +220,11 @@ export class TLSStreamLayer implements StreamLayer {
       this.#reconnector.track(socket, `to ${address}`);
       return socket;
     }, dialOptions);
+  }
+
+  /** @internal */
+  assertDialable(address: ServerAddress): void {
+    assertDialable(address);
   }
 
   /** @internal */

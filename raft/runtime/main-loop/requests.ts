@@ -1,4 +1,5 @@
 import { abortedBy } from '../../../internal/abort.ts';
+import { asError } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { copyEntryData, pooledCopy } from '../../../internal/slab.ts';
 import { resolvesWithin } from '../../../internal/time/wait.ts';
@@ -9,7 +10,8 @@ import { pickReloadable, type ReloadableConfig, validateConfig } from '../../con
 import {
   type Configuration,
   type ConfigurationChange,
-  type ConfigurationChangeCommand,
+  ConfigurationChangeCommand,
+  type Server,
   type ServerAddress,
   votersOf,
 } from '../../configuration.ts';
@@ -28,6 +30,7 @@ import {
   rejectedFuture,
   SettableFuture,
 } from '../../future.ts';
+import { checkNewMembers } from '../../new-members.ts';
 import type { MembershipOptions } from '../../node.ts';
 import { LogType } from '../../ports/log.ts';
 import type { PeerName } from '../../ports/transport.ts';
@@ -39,6 +42,11 @@ import { EntryWaiter } from '../shared/pending-replies.ts';
 import type { UserRestores } from '../snapshot/user-restore.ts';
 import { EntryProposal } from './entry-proposal.ts';
 import type { ChangeRequest, MainLoop } from './main-loop.ts';
+
+const ADDITIONS: readonly ConfigurationChangeCommand[] = [
+  ConfigurationChangeCommand.AddVoter,
+  ConfigurationChangeCommand.AddNonvoter,
+];
 
 /**
  * Submits API calls to the main loop. Each call is either rejected immediately or returns a future
@@ -107,7 +115,10 @@ export class Requests {
     const { node, pendingReplies, post } = this.#context;
     const future = new EntryFuture<void>(this.#context.clock);
     this.#main.flush(); // The node may stop during this call.
+    const { command, serverID: id, serverAddress: address } = change;
+    const invalid = ADDITIONS.includes(command) ? this.#newMemberError([{ id, address }]) : null;
     if (node.config.protocolVersion < minProtocolVersion) future.rejected(ErrUnsupportedProtocol);
+    else if (invalid !== null) future.rejected(invalid);
     else if (!this.#rejectIfStoppedOrAborted(future, signal)) {
       let requestID: RequestID = 0;
       const request: ChangeRequest = {
@@ -248,7 +259,20 @@ export class Requests {
 
   /** Requests the first configuration of a cluster. */
   bootstrap(configuration: Configuration): Future<void> {
+    const invalid = this.#newMemberError(configuration.servers);
+    if (invalid !== null) return rejectedFuture(invalid, this.#context.clock);
     return this.#submit((requestID) => ({ kind: 'bootstrap', configuration, requestID }));
+  }
+
+  /** IDs and addresses often come from the network, so a bad one fails the future, not the call. */
+  #newMemberError(servers: readonly Pick<Server, 'id' | 'address'>[]): Error | null {
+    const { dependencies, node } = this.#context;
+    try {
+      checkNewMembers(dependencies.trans, servers, node.configurations.latest);
+      return null;
+    } catch (error) {
+      return asError(error);
+    }
   }
 
   /** Posts a request whose result has no value. */
