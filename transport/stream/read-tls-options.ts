@@ -5,10 +5,10 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { isBytes } from '../../internal/type-guards.ts';
 import {
   assertFiniteNumber,
-  assertNonEmptyString,
   fieldsOf,
   listOf,
   oneOf,
+  readTrimmed,
   type Validator,
 } from '../../internal/validators.ts';
 
@@ -96,9 +96,8 @@ export const readTLS = fieldsOf<TLSOptions>(
       typeof value === 'string' ? value : throwInvalidSecret(name, 'a string', value),
     crl: readPEMs,
     readerCA: readPEMs,
-    serverName: assertNonEmptyString,
-    allowedNames: (name, value) =>
-      isPredicate(value) ? value : listOf(assertNonEmptyString)(name, value),
+    serverName: readTrimmed,
+    allowedNames: (name, value) => (isPredicate(value) ? value : listOf(readTrimmed)(name, value)),
     minVersion: oneOf('TLSv1.2', 'TLSv1.3'),
     handshakeTimeout: assertFiniteNumber,
     logger: readLogger,

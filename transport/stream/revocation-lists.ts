@@ -2,6 +2,8 @@ import tls from 'node:tls';
 import { invalidConfig } from '../../internal/checks.ts';
 import { type Expiry, warningTimeMs } from './certificates.ts';
 import { type DERValue, malformed, parseDER } from './der.ts';
+import { formatHint, pemText } from './pem-text.ts';
+import type { PEM } from './read-tls-options.ts';
 
 const CRL_HEADER = '-----BEGIN X509 CRL-----';
 const INTEGER_TAG = 0x02;
@@ -57,13 +59,13 @@ function parseRevocationList(pem: string): RevocationList {
   return { pem, scope, issuedMs, expiry: { kind: 'CRL', description, timeMs, warningMs } };
 }
 
-function parseBundle(bundle: string): RevocationList[] {
+function parseBundle(bundle: PEM): RevocationList[] {
   try {
-    const [, ...bodies] = bundle.split(CRL_HEADER);
+    const [, ...bodies] = pemText(bundle).split(CRL_HEADER);
     if (bodies.length === 0) throw new Error('no CRL found');
     return bodies.map((body) => parseRevocationList(CRL_HEADER + body));
   } catch (cause) {
-    const text = 'crl must be complete CRLs in PEM format (the contents of a file, not its path)';
+    const text = `crl must be complete CRLs in PEM format${formatHint(bundle)}`;
     throw invalidConfig(text, { cause });
   }
 }
@@ -72,7 +74,7 @@ function parseBundle(bundle: string): RevocationList[] {
  * Parses every CRL in the bundles, and returns the newest edition of each. Given an older edition
  * too, OpenSSL would fall back to it when the newest expires, and accept revoked certificates.
  */
-export function parseRevocationLists(bundles: readonly string[]): RevocationList[] {
+export function parseRevocationLists(bundles: readonly PEM[]): RevocationList[] {
   const oldestFirst = bundles
     .flatMap(parseBundle)
     // If two editions were issued in the same second, prefer the longer one: it revokes more.

@@ -2,6 +2,7 @@ import { constants, createPrivateKey } from 'node:crypto';
 import tls from 'node:tls';
 import { invalidConfig } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
+import { checkDuration } from '../../internal/time/check-duration.ts';
 import { asError } from '../../raft/errors.ts';
 import {
   type Chain,
@@ -15,6 +16,7 @@ import {
   trustAnchors,
 } from './certificates.ts';
 import { checkMemberCredentials, checkRenewedNames } from './member-credentials.ts';
+import { findFormatMistake, formatHint, pemText } from './pem-text.ts';
 import { type PEM, readTLS, type TLSCredentials, type TLSOptions } from './read-tls-options.ts';
 import { parseRevocationLists } from './revocation-lists.ts';
 import { simplifyTLSError } from './socket-connection.ts';
@@ -36,12 +38,8 @@ function assertCAs(name: string, ca: PEM | PEM[]): void {
     try {
       if (parseCertificates(pemText(caCert)).length === 0) throw new Error('no certificate found');
     } catch (error) {
-      throw invalidConfig(
-        `${name} must be a certificate in PEM format (the contents of a file, not its path)`,
-        {
-          cause: error,
-        },
-      );
+      const text = `${name} must be a certificate in PEM format${formatHint(caCert)}`;
+      throw invalidConfig(text, { cause: error });
     }
     if (hasIncompleteCertificate(pemText(caCert))) {
       throw invalidConfig(`${name} contains an incomplete certificate: check for a truncated file`);
@@ -49,32 +47,42 @@ function assertCAs(name: string, ca: PEM | PEM[]): void {
   }
 }
 
-function pemText(pem: PEM): string {
-  return Buffer.from(pem).toString();
-}
-
 function bundleText(pems: PEM | PEM[]): string {
   return [pems].flat().map(pemText).join('\n');
 }
 
+function isParsed(parse: () => unknown): boolean {
+  try {
+    parse();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** Looks for a common mistake in `cert` or `key`, because OpenSSL's errors do not explain them. */
-function findPEMMistake({ cert, key, passphrase = '' }: TLSCredentials): string | null {
+function findPEMMistake({ cert, key }: TLSCredentials, passphrase = ''): string | null {
   const hasCertificate = (pem: PEM) => pemText(pem).includes('CERTIFICATE-----');
   const hasKey = (pem: PEM) => pemText(pem).includes('PRIVATE KEY-----');
-  const hint = '(pass the contents of a file, not its path)';
   if (!hasCertificate(cert)) {
     return hasKey(cert) && hasCertificate(key)
       ? 'cert and key are swapped'
-      : `cert contains no PEM certificate ${hint}`;
+      : `cert contains no PEM certificate${formatHint(cert)}`;
   }
-  if (!hasKey(key)) return `key contains no PEM private key ${hint}`;
-  if (!pemText(key).includes('ENCRYPTED')) return null;
-  try {
-    createPrivateKey({ key, passphrase });
-    return null;
-  } catch {
-    return 'key is encrypted, and passphrase is missing or incorrect';
-  }
+  if (!hasKey(key)) return `key contains no PEM private key${formatHint(key)}`;
+  if (!isParsed(() => parseChain(pemText(cert), ''))) return `cert is malformed${formatHint(cert)}`;
+  if (isParsed(() => createPrivateKey({ key, passphrase }))) return null;
+  const isLocked = pemText(key).includes('ENCRYPTED') && findFormatMistake(key) === null;
+  return isLocked
+    ? 'key is encrypted, and passphrase is missing or incorrect'
+    : `key is malformed${formatHint(key)}`;
+}
+
+/** A passphrase from a file ends in a line break, which `openssl -passout file:` leaves out. */
+function passphraseOf({ key, passphrase }: TLSCredentials): string | undefined {
+  if (!passphrase?.endsWith('\n')) return passphrase;
+  const isExact = isParsed(() => createPrivateKey({ key, passphrase }));
+  return isExact ? passphrase : passphrase.replace(/\r?\n$/, '');
 }
 
 /** Builds the TLS context for both directions. Throws if the credentials are invalid. */
@@ -82,12 +90,13 @@ function buildContext(
   credentials: TLSCredentials,
   minVersion: MinVersion,
 ): Pick<CheckedOptions, 'context' | 'chain' | 'expiries'> {
-  const { ca, cert, key, passphrase, crl } = credentials;
+  const { ca, cert, key, crl } = credentials;
+  const passphrase = passphraseOf(credentials);
   assertCAs('ca', ca);
-  const lists = parseRevocationLists([crl ?? []].flat().map(pemText));
+  const lists = parseRevocationLists([crl ?? []].flat());
   const options = {
     ca: trustAnchors(bundleText(ca)),
-    cert,
+    cert: pemText(cert),
     key,
     ...(passphrase === undefined ? {} : { passphrase }),
     // Node reads only the first CRL in each string.
@@ -108,7 +117,7 @@ function buildContext(
     return { context: options, chain, expiries };
   } catch (error) {
     const cause = simplifyTLSError(asError(error));
-    const reason = findPEMMistake(credentials) ?? cause.message;
+    const reason = findPEMMistake(credentials, passphrase) ?? cause.message;
     throw invalidConfig(`cert and key must be a matching PEM pair: ${reason}`, { cause });
   }
 }
@@ -166,6 +175,7 @@ export function resolveTLSOptions(given: TLSOptions, role: TLSRole = 'member'): 
   if (handshakeTimeout <= 0) {
     throw invalidConfig(`handshakeTimeout must be more than 0, got ${handshakeTimeout}`);
   }
+  checkDuration('handshakeTimeout', handshakeTimeout);
   const { context, chain, expiries } = buildContext(options, minVersion);
   const { serverName, allowedNames, logger } = options;
   if (Array.isArray(allowedNames) && allowedNames.length === 0) {
