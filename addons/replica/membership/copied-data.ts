@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ServerAddress, ServerID } from '../../../index.ts';
+import type { Server, ServerAddress, ServerID } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import {
@@ -30,8 +30,8 @@ export function isOtherDeployment(peers: Peers, members: readonly ServerAddress[
   return peers.size > 1 && members.length > 0 && !members.some((one) => addresses.includes(one));
 }
 
-/** Returns the addresses in the latest stored configuration, or none if it proves nothing. */
-async function readMemberAddresses(store: ReplicaStore): Promise<ServerAddress[]> {
+/** Returns the servers in the latest stored configuration, or none if it proves nothing. */
+async function readMembers(store: ReplicaStore): Promise<readonly Server[]> {
   // A restore or recovery replaces the configuration before the node contacts anyone.
   if ((await readRecord(store, RECOVERY)) !== null) return [];
   const [snapshot = null] = await store.snapshots.list();
@@ -44,16 +44,22 @@ async function readMemberAddresses(store: ReplicaStore): Promise<ServerAddress[]
   // cannot campaign yet, and `Phases.contacts` keeps it from dialing those addresses.
   const { admitted } = await readRecord(store, IDENTITY);
   if (Math.max(lastIndex, snapshot?.index ?? 0) < (admitted?.index ?? 0)) return [];
-  return latest.servers.flatMap((one) => (isDisklessWorker(one) ? [] : one.address));
+  return latest.servers;
+}
+
+/** Returns the members according to a stopped replica's data, or none if it proves nothing. */
+export function readStoredMembers(store: ReplicaStore): Promise<readonly Server[]> {
+  return readMembers(store).catch((error: unknown) => {
+    if (error instanceof RaftError) throw error;
+    throw wrapError('ERR_STARTUP', 'failed to read configurations', error);
+  });
 }
 
 /** Rejects with `ERR_MEMBERSHIP_MISMATCH` if the store belongs to another deployment. Only reads. */
 export async function assertNotCopied(store: ReplicaStore, peers: Peers | null): Promise<void> {
   if (peers === null || peers.size === 1) return;
-  const members = await readMemberAddresses(store).catch((error: unknown) => {
-    if (error instanceof RaftError) throw error;
-    throw wrapError('ERR_STARTUP', 'failed to read configurations', error);
-  });
+  const servers = await readStoredMembers(store);
+  const members = servers.flatMap((one) => (isDisklessWorker(one) ? [] : one.address));
   if (!isOtherDeployment(peers, members)) return;
   throw new RaftError(
     'ERR_MEMBERSHIP_MISMATCH',
