@@ -1,5 +1,5 @@
 import { type Server, ServerSuffrage } from '../../index.ts';
-import { QUORATE } from '../../internal/text.ts';
+import { cliCommand } from '../../internal/shell-command.ts';
 import { isError } from '../../internal/type-guards.ts';
 import type { DataLoss } from '../../raft/internal.ts';
 import type { AdminStatus } from '../admin/admin-status.ts';
@@ -85,7 +85,7 @@ export function findRecoveryBlocker(
     const { id, address } = unidentified;
     return (
       `${id} is running with data at a member's address, and may have replaced that member: run ` +
-      `"${QUORATE} status ${address}". If that is this cluster, do not recover this outdated ` +
+      `"${cliCommand('status', address)}". If that is this cluster, do not recover this outdated ` +
       `server; otherwise stop ${id}`
     );
   }

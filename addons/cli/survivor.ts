@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import { type LogStore, LogType, type StableStore } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { escapeName } from '../../internal/text.ts';
 import { IDENTITY, KEY_CURRENT_TERM, readRecord, readStoppedLog } from '../../raft/internal.ts';
 import { parseSnapshotName } from '../../snapshot/internal.ts';
 import { newInmemStore } from '../../store/index.ts';
@@ -101,13 +102,16 @@ export async function readSurvivor(
   );
   const last = lastIndex > (snapshot?.index ?? 0) ? await logs.getLog(lastIndex) : null;
   return {
-    id: serverID,
+    // IDs are compared with those in other servers' statuses, which are escaped.
+    id: escapeName(serverID),
     loss,
     hasSnapshot: snapshot !== null,
     clusterID: snapshot?.clusterID || clusterID,
     lastIndex: (last ?? snapshot)?.index ?? 0,
     lastTerm: (last ?? snapshot)?.term ?? 0,
-    members: latest.servers.filter((one) => !isDisklessWorker(one)),
+    members: latest.servers
+      .filter((one) => !isDisklessWorker(one))
+      .map((one) => ({ ...one, id: escapeName(one.id) })),
     writtenMs: last?.appendedAt.getTime() ?? parseSnapshotName(snapshot?.id ?? '')?.wallMs ?? 0,
   };
 }

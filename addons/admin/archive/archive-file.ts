@@ -8,12 +8,12 @@ import {
   syncDirectory,
   writeBulkFile,
 } from '../../../internal/files/node-file-system.ts';
-import { QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
 import { type Backup, readArchive } from './archive.ts';
 
 async function* readFileChunks(path: string): AsyncGenerator<Uint8Array, void> {
   if ((await stat(path)).isDirectory()) {
-    const advice = `to back up a data directory, run "${QUORATE} backup ${path} FILE"`;
+    const advice = `to back up a data directory, run "${cliCommand('backup', path, 'FILE')}"`;
     const text = `expected a backup file, got the directory ${path}: ${advice}`;
     throw invalidArgument(text);
   }

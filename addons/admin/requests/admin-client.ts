@@ -1,7 +1,7 @@
 import type { ServerAddress } from '../../../index.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { printable } from '../../../internal/text.ts';
+import { escapeName } from '../../../internal/text.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import { asError, hasCause, hasCode, probeRequest } from '../../../raft/internal.ts';
@@ -156,7 +156,7 @@ function sendProbe(connection: ClientConnection, timeoutMs: number): Promise<Raf
       if (response.error !== null) return reject(response.error);
       const { term, lastLog: lastIndex } = response.response;
       resolve({
-        id: printable(utf8ToString(response.response.getRPCHeader().id)),
+        id: escapeName(utf8ToString(response.response.getRPCHeader().id)),
         term,
         lastIndex,
       });

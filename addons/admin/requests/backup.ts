@@ -11,7 +11,7 @@ import {
   orNull,
 } from '../../../internal/validators.ts';
 import { hasCode, openState } from '../../../raft/internal.ts';
-import { readNothing, readPrintable } from './bodies.ts';
+import { readID, readNothing, readPrintable } from './bodies.ts';
 import { assertClusterID, ENQUEUE_TIMEOUT_MS } from './members.ts';
 import {
   type AdminTarget,
@@ -38,7 +38,7 @@ export const OPEN_BACKUP = adminRequest(
   objectOf({ stream: assertNonEmptyString, index: orNull(assertFiniteNumber) }),
   objectOf<OpenedBackup>({
     version: assertFiniteNumber,
-    id: readPrintable,
+    id: readID,
     index: assertFiniteNumber,
     term: assertFiniteNumber,
     size: assertFiniteNumber,

@@ -1,7 +1,8 @@
+import type { Server } from '../../../index.ts';
 import { readValue } from '../../../internal/codec/read-value.ts';
 import type { ValueLimits } from '../../../internal/codec/value-format.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
-import { printable } from '../../../internal/text.ts';
+import { escapeName, printable } from '../../../internal/text.ts';
 import { assertBytes, assertString, type Validator } from '../../../internal/validators.ts';
 import { wrapError } from '../../../raft/internal.ts';
 
@@ -27,3 +28,11 @@ export const readNothing: Validator<null> = () => null;
 /** Reads a string for display, sanitizing terminal control characters. */
 export const readPrintable: Validator<string> = (name, value) =>
   printable(assertString(name, value));
+
+/** Reads a server ID for display. A request can name the server by the result. */
+export const readID: Validator<string> = (name, value) => escapeName(assertString(name, value));
+
+/** Returns the member that a request names, by its ID or by what {@link readID} made of it. */
+export function findMember(members: readonly Server[], id: string): Server | undefined {
+  return members.find((one) => one.id === id) ?? members.find((one) => escapeName(one.id) === id);
+}

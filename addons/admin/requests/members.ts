@@ -17,7 +17,7 @@ import {
   type Validator,
 } from '../../../internal/validators.ts';
 import type { AdminStatus } from '../admin-status.ts';
-import { readNothing } from './bodies.ts';
+import { findMember, readNothing } from './bodies.ts';
 import {
   type AdminTarget,
   adminRequest,
@@ -83,7 +83,7 @@ function requireExpectedLeader(target: AdminTarget, expected: ExpectedClusterSta
 }
 
 function requireMember(target: AdminTarget, id: ServerID): Server {
-  const member = target.status().members.find((server) => server.id === id);
+  const member = findMember(target.status().members, id);
   if (member !== undefined) return member;
   throw new RaftError('ERR_NOT_MEMBER', `${id} is not a member of this cluster`);
 }
@@ -106,7 +106,7 @@ export function changeHandler(target: AdminTarget, perform = applyMemberChange):
     const raft = requireExpectedLeader(target, change);
     if (action !== 'add' && action !== 'addNonvoter') requireMember(target, id);
     try {
-      await perform(change, raft);
+      await perform({ ...change, id: findMember(target.status().members, id)?.id ?? id }, raft);
     } catch (error) {
       // Unlike `ErrRaftShutdown`, the fatal error would not signal that the outcome is unknown.
       throw raft.fatal === null ? error : new errors.ErrRaftShutdown();
@@ -121,8 +121,9 @@ export function membersHandlers(target: AdminTarget): Handler[] {
     const fields = { caller: caller.name, id };
     target.logger.info(fields, 'admin request: transfer leadership');
     const raft = requireExpectedLeader(target, expected);
-    if (id === '') await raft.leadershipTransfer();
-    else await raft.leadershipTransferToServer(id, requireMember(target, id).address);
+    const successor = id === '' ? null : requireMember(target, id);
+    if (successor === null) await raft.leadershipTransfer();
+    else await raft.leadershipTransferToServer(successor.id, successor.address);
     return null;
   });
   return [changeHandler(target), transfer];

@@ -11,7 +11,7 @@ import {
 } from '../../../internal/validators.ts';
 import type { RaftProbeResult } from '../diagnosis/status-responses.ts';
 import { AdminClient, DialError, type EncodedRequest } from './admin-client.ts';
-import { encodeBody, readPrintable } from './bodies.ts';
+import { encodeBody, findMember, readID, readPrintable } from './bodies.ts';
 import type { KnownCaller } from './permissions.ts';
 import type { AdminTarget, Permission } from './request.ts';
 
@@ -54,7 +54,7 @@ export const readRelayed = objectOf<RelayedRequest>({
 
 /** Reads the response to {@link PROBE_KIND}. */
 export const readRaftProbeResult: Validator<RaftProbeResult> = objectOf<RaftProbeResult>({
-  id: readPrintable,
+  id: readID,
   term: assertFiniteNumber,
   lastIndex: assertFiniteNumber,
 });
@@ -75,9 +75,9 @@ export class Relay {
 
   /** Relays a request. Rejects with `ERR_PEER_UNREACHABLE` if the member cannot be reached. */
   async forward(params: RelayRequest, caller: KnownCaller): Promise<Uint8Array> {
-    const { id, kind, body } = params;
+    const { kind, body } = params;
     const { name, permission, hasToken } = caller;
-    const address = this.#addressOf(id);
+    const { id, address } = this.#recipientOf(params.id);
     if (this.#inProgress[permission] >= MAX_IN_PROGRESS) {
       const text = `too many concurrent relayed requests: the limit is ${MAX_IN_PROGRESS}`;
       throw new RaftError('ERR_RESOURCE_EXHAUSTED', text);
@@ -113,10 +113,10 @@ export class Relay {
   }
 
   /** Callers pass a member ID, never an address, so they cannot reach arbitrary hosts (SSRF). */
-  #addressOf(id: ServerID): ServerAddress {
-    const member = this.#target.status().members.find((server) => server.id === id);
+  #recipientOf(id: ServerID): { readonly id: ServerID; readonly address: ServerAddress } {
+    const member = findMember(this.#target.status().members, id);
     const address = member?.address ?? this.#target.peers?.get(id);
-    if (address !== undefined) return address;
+    if (address !== undefined) return { id: member?.id ?? id, address };
     throw new RaftError('ERR_UNKNOWN_PEER', `no member has the ID ${id}`);
   }
 }

@@ -16,12 +16,12 @@ import {
 import type { DiskStall, RejectedPeer } from '../../../raft/internal.ts';
 import type { AdminStatus } from '../admin-status.ts';
 import { EMPTY_STATUS } from '../empty-status.ts';
-import { readNothing, readPrintable } from './bodies.ts';
+import { readID, readNothing, readPrintable } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, createHandler, type Handler } from './request.ts';
 
 /** Reads a member of a configuration. */
 export const readServer = objectOf<Server>({
-  id: readPrintable,
+  id: readID,
   address: readPrintable,
   suffrage: oneOf(...Object.values(ServerSuffrage)),
 });
@@ -34,7 +34,7 @@ const REASON = {
 };
 
 const readFollower = objectOf<FollowerStatus>({
-  id: readPrintable,
+  id: readID,
   matchIndex: assertFiniteNumber,
   sinceLastContactMs: assertFiniteNumber,
   installingSnapshot: assertBoolean,
@@ -47,14 +47,14 @@ const readFailure = objectOf<NodeFailure>({
 });
 
 const readRejectedPeer = objectOf<RejectedPeer>({
-  id: readPrintable,
+  id: readID,
   address: readPrintable,
   reason: oneOf('cluster-mismatch', 'not-a-member', 'committed-conflict'),
 });
 
 const readStatus = objectOf<AdminStatus>(
   {
-    id: readPrintable,
+    id: readID,
     address: readPrintable,
     isReplica: assertBoolean,
     clusterID: readPrintable,
@@ -62,7 +62,7 @@ const readStatus = objectOf<AdminStatus>(
     isBootstrapping: assertBoolean,
     role: readPrintable,
     waitingFor: orNull(readPrintable),
-    leader: readPrintable,
+    leader: readID,
     leaderlessMs: orNull(assertFiniteNumber),
     term: assertFiniteNumber,
     lastIndex: assertFiniteNumber,

@@ -8,9 +8,9 @@ export const PROOF_KIND = 34;
 const CHALLENGE_BYTES = 32;
 const HMAC = { name: 'HMAC', hash: 'SHA-256' };
 
-/** Returns `QUORATE_ADMIN_TOKEN`, or an empty string if it is not set. */
+/** Returns `QUORATE_ADMIN_TOKEN` without the line break of a file, or `''` if it is not set. */
 export function tokenFromEnv(): string {
-  return globalThis.process?.env?.['QUORATE_ADMIN_TOKEN'] ?? '';
+  return globalThis.process?.env?.['QUORATE_ADMIN_TOKEN']?.trim() ?? '';
 }
 
 /** Random bytes that a caller must sign. */

@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
 import { printable, QUORATE } from '../../../internal/text.ts';
 import { asError } from '../../../raft/internal.ts';
 import { nullIfMissing } from '../../../store/internal.ts';
@@ -55,7 +56,7 @@ async function findLeader(connection: Connection, address: string): Promise<Iden
   );
   if (leader !== undefined) return identifyServer(connection, leader);
   throw restoreRejected(
-    `${server.id} has no known leader.\ndo: ${QUORATE} status ${address}`,
+    `${server.id} has no known leader.\ndo: ${cliCommand('status', address)}`,
     Exit.NoWrites,
   );
 }
@@ -151,7 +152,7 @@ async function awaitMembers(
       return terminal.print(`ok: restored; applied on ${have.join(', ') || 'a majority'}`);
     }
     if (Date.now() > endMs) {
-      const text = `Restored, but not yet on ${behind}.\ndo: ${QUORATE} status ${address}`;
+      const text = `Restored, but not yet on ${behind}.\ndo: ${cliCommand('status', address)}`;
       throw new Failure(Exit.Problem, text);
     }
     if (round === 4) terminal.note(`restored on a majority; waiting for ${behind}`);

@@ -20,7 +20,7 @@ export function addMembers({ command, terminal }: Program): void {
     );
   const description = 'add, remove, promote or demote a member';
   const members = addSubcommand(command, 'members', description, ADD_EXAMPLE);
-  const usage = 'add <address> <id> <new-address>';
+  const usage = 'add <address> <new-id> <new-address>';
   withChangeFlags(addSubcommand(members, usage, 'add a running server', ADD_EXAMPLE))
     .option('--nonvoter', 'replicate all writes, but do not count toward quorum')
     .action((address, id, newAddress, flags) => {

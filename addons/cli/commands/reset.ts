@@ -132,7 +132,7 @@ export function addReset({ command, terminal }: Program): void {
     .option(
       '--address <host:port>',
       'a server to query, in addition to the stored members',
-      collect,
+      (address: string, earlier?: string[]) => collect(address.trim(), earlier),
     )
     .option('--copy', 'the directory is a copy: do not contact the original cluster')
     .option('--id <id>', "this server's ID, if the stored one is corrupt")

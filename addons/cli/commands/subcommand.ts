@@ -1,3 +1,5 @@
+import { escapeName } from '../../../internal/text.ts';
+import { isAddress } from '../../admin/stored/data-paths.ts';
 import { type Command, InvalidArgumentError } from '../libraries.ts';
 import type { Exit } from '../terminal/exit.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -10,6 +12,11 @@ export interface Program {
   exit(code: Exit): void;
 }
 
+/** Trims an address, which may come from a file or a list. A path is left as it is. */
+function readAddress(text: string): string {
+  return isAddress(text.trim()) ? text.trim() : text;
+}
+
 /** Adds a subcommand, with examples at the end of its help. */
 export function addSubcommand(
   parent: Command,
@@ -19,7 +26,14 @@ export function addSubcommand(
 ): Command {
   const lines = examples.map((example) => `  quorate ${example}`);
   const help = `\nExample:\n${lines.join('\n')}`;
-  return parent.command(usage).description(description).addHelpText('after', help);
+  const subcommand = parent.command(usage).description(description).addHelpText('after', help);
+  for (const argument of subcommand.registeredArguments) {
+    if (argument.name().includes('address')) argument.argParser(readAddress);
+    // A stored ID may have any characters, so it is not trimmed, but spelled as the status shows it.
+    if (argument.name() === 'id') argument.argParser(escapeName);
+    if (argument.name() === 'new-id') argument.argParser((text) => text.trim());
+  }
+  return subcommand;
 }
 
 /** Returns a parser for an integer flag. It accepts thousands separators, which the CLI prints. */

@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Server, ServerID } from '../../../index.ts';
-import { humanizeDuration, printable, QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
+import { humanizeDuration, printable } from '../../../internal/text.ts';
 import { asError } from '../../../raft/internal.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import type { Digest, HashedItem } from '../../admin/compare/digest.ts';
@@ -35,7 +36,7 @@ function findLeader({ servers }: StatusResponses): AdminStatus {
   if (statuses.length === 0 && first !== undefined && 'error' in first.response) {
     throw new Failure(Exit.CannotRun, `could not query ${first.address}: ${first.response.error}`);
   }
-  const advice = `do: ${QUORATE} status ${first?.address}`;
+  const advice = `do: ${cliCommand('status', first?.address ?? 'ADDRESS')}`;
   if (servers.some(({ response }) => response.kind === 'raft')) {
     const text = 'A comparison requires a quorate leader that calls serveAdmin().';
     throw new Failure(Exit.CannotRun, `${text}\n${advice}`);

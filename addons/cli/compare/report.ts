@@ -1,5 +1,6 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
-import { humanizeCount, printable, QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
+import { humanizeCount, printable } from '../../../internal/text.ts';
 import type { Digest } from '../../admin/compare/digest.ts';
 import { labelAdvice } from '../../admin/diagnosis/advice.ts';
 import { RUNBOOKS } from '../../admin/runbooks.ts';
@@ -81,7 +82,7 @@ function divergenceOf(comparison: Comparison): Finding {
     const verb = diverged.length > 1 ? 'differ' : 'differs';
     const text = `${names} ${verb} from the majority (${joinIDs(majority)}).`;
     const advice = [
-      `save the state of the majority: ${QUORATE} backup ${good.address} majority.snap`,
+      `save the state of the majority: ${cliCommand('backup', good.address, 'majority.snap')}`,
       `to replace the data of ${joinIDs(diverged)}, follow ${RUNBOOKS.divergedState}`,
     ];
     return { ...found, text, details: [...details, ...advice.map(labelAdvice)] };

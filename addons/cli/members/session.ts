@@ -1,4 +1,5 @@
-import { printable, QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
+import { printable } from '../../../internal/text.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 import { asError, codeOf } from '../../../raft/internal.ts';
@@ -118,7 +119,7 @@ export class Session {
   /** Creates the failure for a change whose outcome is not yet known. */
   unknownOutcome(what: string, error: Error | null): Failure {
     const why = error === null ? '' : ` (${printable(error.message)})`;
-    const advice = `check "${QUORATE} status ${this.address}" before retrying`;
+    const advice = `check "${cliCommand('status', this.address)}" before retrying`;
     return new Failure(Exit.Unknown, `unknown: ${what}${why}\ndo: ${advice}`);
   }
 }

@@ -1,4 +1,5 @@
-import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
+import { humanizeBytes, humanizeCount } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import type { StatusResponses } from '../../admin/diagnosis/status-responses.ts';
@@ -35,5 +36,7 @@ export async function snapshot(session: Session, prompter: Prompter, id?: string
   const size = `${humanizeBytes(taken.size)}, up to entry ${humanizeCount(taken.index)}`;
   if (!taken.isCheckpoint) return prompter.print(`done: ${status.id} has a snapshot of ${size}`);
   prompter.print(`done: ${status.id} has synced its database, and has a checkpoint of ${size}`);
-  prompter.print(`A checkpoint is not a backup. To take one: ${QUORATE} backup ${to.address} FILE`);
+  prompter.print(
+    `A checkpoint is not a backup. To take one: ${cliCommand('backup', to.address, 'FILE')}`,
+  );
 }

@@ -1,4 +1,4 @@
-import { QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import { TRANSFER } from '../../admin/requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
@@ -45,7 +45,7 @@ export async function transfer(session: Session, prompter: Prompter, given = '')
   if (eligible.length === 0) {
     const why = wanted.some(isVoter) ? 'is not responding' : 'is a nonvoter';
     const reason = id === '' ? 'no other voter is responding' : `${id} ${why}, so it cannot lead`;
-    throw refusal(reason, `${QUORATE} status ${session.address}`);
+    throw refusal(reason, cliCommand('status', session.address));
   }
   const names = eligible.map((member) => member.id).join(' or ');
   prompter.print(`Leadership will move from ${leader.id} to ${names}; writes pause briefly.`);

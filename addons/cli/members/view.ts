@@ -1,5 +1,5 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
-import { QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import {
   type QueriedServer,
@@ -63,7 +63,7 @@ function noLeaderError(survey: StatusResponses, address: string, contact: AdminS
   const advice =
     contact.members.length === 0
       ? `${contact.id} is empty and knows no other servers, so use the address of a member`
-      : `${QUORATE} status ${address}`;
+      : cliCommand('status', address);
   if (named === undefined || !('error' in named.response)) {
     return refusal('no leader was found, and only a leader can do this', advice, Exit.NoWrites);
   }

@@ -1,5 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { hasCause, hasCode } from '../../../raft/internal.ts';
 import { RUNBOOKS } from '../../admin/runbooks.ts';
@@ -71,7 +71,7 @@ export function waitingForCluster(round: Round): WaitReason {
   const [firstID = ''] = [...peers.keys()].sort();
   return waitReason(
     `${text}. If the cluster already exists, check the data path, the mount and the network. ` +
-      `Only if it is new, start all replicas and run: ${QUORATE} init ${peers.get(firstID)}`,
+      `Only if it is new, start all replicas and run: ${cliCommand('init', peers.get(firstID) ?? 'ADDRESS')}`,
     ...codes,
   );
 }

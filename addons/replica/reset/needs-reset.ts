@@ -1,5 +1,5 @@
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
-import { QUORATE } from '../../../internal/text.ts';
+import { cliCommand } from '../../../internal/shell-command.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { hasCause, hasCode } from '../../../raft/internal.ts';
 
@@ -30,7 +30,7 @@ export function withResetAdvice(error: unknown, data: string | undefined): unkno
   if (!(error instanceof RaftError && needsReset(error))) return error;
   // A failed page check has its own advice, which also covers a sole voter.
   if (error.message.includes('skipPageChecks')) return error;
-  const reset = data === undefined ? 'resetReplica()' : `"${QUORATE} reset ${data}"`;
+  const reset = data === undefined ? 'resetReplica()' : `"${cliCommand('reset', data)}"`;
   const advice = `With the other replicas running, use ${reset} to resync this replica from them`;
   return new RaftError(error.code, `${error.message}. ${advice}`, { cause: error });
 }
