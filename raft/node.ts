@@ -216,7 +216,8 @@ export interface RaftNode {
    * - nothing has changed: `ERR_SERVER_NOT_READY` (see the message), {@link ErrNotLeader},
    *   {@link ErrEnqueueTimeout}, {@link ErrUnsupportedProtocol},
    *   {@link ErrLeadershipTransferInProgress}, `ERR_CONFIGURATION_CHANGED` (see `prevIndex`),
-   *   `ERR_INVALID_CONFIGURATION` (an ID or address is empty or in use, or no voter is left)
+   *   `ERR_INVALID_ADDRESS`, `ERR_INVALID_CONFIGURATION` (an ID or address is empty or in use, a new
+   *   ID has a line break or surrounding spaces, or no voter is left)
    * - may still be committed: {@link ErrLeadershipLost}, {@link ErrRaftShutdown}, `ERR_ABORTED`
    * - thrown synchronously: `ERR_INVALID_ARGUMENT`
    */
