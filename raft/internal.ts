@@ -70,7 +70,6 @@ export { compareSnapshots, type DataLoss } from './runtime/log/usable-log.ts';
 export { FSM_BLOCKED } from './runtime/metrics/blocking-log.ts';
 export { RaftState } from './state.ts';
 export { parseTimeout } from './timeout.ts';
-export type { BufferCheck } from './typed/buffer-check.ts';
 export { copyValue } from './typed/copy-value.ts';
 export { FrameReader, FrameWriter, writeItems } from './typed/item-frames.ts';
 export { captureItems, restoreItems } from './typed/snapshot-items.ts';
