@@ -20,14 +20,8 @@ import { addGuides, type Guide } from './guides.ts';
 import { anchorRows, linkCitations, linkNames } from './links.ts';
 import { extendMarkdown } from './markdown.ts';
 import { mergeRaftNode } from './raft-node.ts';
-import {
-  editSearchScript,
-  extendSearch,
-  namedRows,
-  type PinnedResults,
-  pinGoNames,
-  sections,
-} from './search.ts';
+import { extendSearch, namedRows, type PinnedResults, pinGoNames, sections } from './search.ts';
+import { editSearchScript } from './search-script.ts';
 
 /** The playground's path within the site. */
 export const PLAYGROUND = 'playground.html';

@@ -1,5 +1,3 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import {
   DeclarationReflection,
   DocumentReflection,
@@ -148,44 +146,4 @@ export function pinGoNames(
     }
   }
   return pinned;
-}
-
-/** Edits the site's copy of TypeDoc's script, which has no options for the query or the ranking. */
-export function editSearchScript(siteDirectory: string, pinned: PinnedResults): void {
-  const path = join(siteDirectory, 'assets/main.js');
-  let script = readFileSync(path, 'utf8');
-  const edit = (pattern: RegExp, replace: (code: string, variable: string) => string) => {
-    if (!pattern.test(script)) throw new Error(`cannot find ${pattern} in ${path}`);
-    script = script.replace(pattern, replace);
-  };
-  // lunr joins each edge's label and node ID without a separator, so it confuses some words that
-  // contain digits. A query that matches one of the invented words then throws.
-  edit(/(\w+)=\1\+\w+\+\w+\.id\b/, (key) => `${key}+','`);
-  // Search for `Config` when given `raft.Config`, and for `apply` when given `apply()` or
-  // `raft.apply(data)`. Metric names, such as `raft.apply`, continue in lowercase and are not calls.
-  edit(
-    /\.value\.trim\(\)/,
-    (query) => String.raw`${query}.replace(/^raft\.(?=[A-Z]|\w+\()|(?<=\w)\(.*/g, '')`,
-  );
-  // Rank whole words above parts of words, or "disk full" would find "Diskless workers" first.
-  // Only plain words are boosted, because punctuation has a meaning in lunr's query syntax.
-  edit(
-    /`\*\$\{(\w+)\}\*`/,
-    (substring, word) => `(/^\\w+$/.test(${word}) ? ${word} + '^10 ' : '') + ${substring}`,
-  );
-  // After the sort by score, move the pinned results to the top.
-  edit(
-    /(\w+)=\w+\.value\.trim\(\).*?\.sort\(\(\w+,\w+\)=>\w+\.score-\w+\.score\)/s,
-    (search, query) =>
-      `${search}.sort((first, second) => pinRank(${query}, first) - pinRank(${query}, second))`,
-  );
-  script += `
-const pinnedResults = new Map(${JSON.stringify([...pinned])});
-function pinRank(query, result) {
-  const positions = pinnedResults.get(query) ?? [];
-  const rank = positions.indexOf(Number(result.ref));
-  return rank === -1 ? positions.length : rank;
-}
-`;
-  writeFileSync(path, script);
 }

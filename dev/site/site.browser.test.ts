@@ -124,6 +124,69 @@ it('ranks the counterpart first for every name in hashicorp/raft', async () => {
   expect(found).toEqual(Object.fromEntries(counterparts));
 });
 
+it.each([
+  ['error: disk full', 'error disk full'],
+  ['ERR_OUTCOME_UNKNOWN:', 'ERR_OUTCOME_UNKNOWN'],
+  ['"fencing token"', 'fencing token'],
+  ['--accept-data-loss', 'accept data loss'],
+  ['~snapshot^ +restore\\', 'snapshot restore'],
+])('ignores the punctuation in a search for %s', async (typed, plain) => {
+  expect(await firstPage(typed)).toBe(await firstPage(plain));
+});
+
+it.each(['listen 127.0.0.1:7000', 'node:fs', 'quorate 2^53', 'quorate a~b c+d e\\f'])(
+  'searches for %s as text',
+  async (query) => {
+    expect(await firstPage(query)).toMatch(/\.html$/);
+  },
+);
+
+/** Opens the search dialog on a fresh copy of the FAQ, and types a query. */
+async function typeQuery(query: string, width = 1366): Promise<void> {
+  await page.setViewport({ width, height: 700 });
+  onTestFinished(() => page.setViewport(null));
+  await page.goto('about:blank');
+  await page.goto(`${siteURL}/docs/faq.html`);
+  await page.locator('#tsd-search-trigger').click();
+  await page.type('#tsd-search-input', query);
+}
+
+it('reports no results for punctuation alone', async () => {
+  await typeQuery('::');
+  await page.waitForSelector('#tsd-search-status strong');
+  expect(await page.$('#tsd-search-results a')).toBeNull();
+});
+
+it.each([1366, 375])('closes the search over a result on the same page at %i px', async (width) => {
+  await typeQuery('cluster size', width);
+  await page.locator('#tsd-search-results a[href$=what-cluster-size-do-i-need]').click();
+  await page.waitForSelector('#tsd-search:not([open])');
+  await page.waitForFunction(`(() => {
+    const heading = document.querySelector(':target');
+    const { left, top, height } = heading.getBoundingClientRect();
+    return heading.contains(document.elementFromPoint(left + 5, top + height / 2));
+  })()`);
+  expect(await page.evaluate('document.body.style.overflow')).toBe('');
+});
+
+it('opens the first result for the whole query on Enter', async () => {
+  await typeQuery('add');
+  await page.waitForSelector('#tsd-search-results a');
+  await page.keyboard.type('Voter');
+  await Promise.all([page.waitForNavigation(), page.keyboard.press('Enter')]);
+  expect(page.url()).toBe(`${siteURL}/classes/quorate.Raft.html#addvoter`);
+});
+
+it('opens the result that the arrow keys selected on Enter', async () => {
+  await typeQuery('');
+  await firstResult('addVoter');
+  const second = await page.evaluate(`document.querySelectorAll('#tsd-search-results a')[1].href`);
+  await page.keyboard.press('ArrowDown');
+  await page.keyboard.press('ArrowDown');
+  await Promise.all([page.waitForNavigation(), page.keyboard.press('Enter')]);
+  expect(page.url()).toBe(second);
+});
+
 async function firstPage(query: string): Promise<string> {
   return (await firstResult(query)).replace(/#.*/, '');
 }
@@ -131,16 +194,14 @@ async function firstPage(query: string): Promise<string> {
 /** Returns the path and anchor that the first search result links to. */
 async function firstResult(query: string): Promise<string> {
   await page.evaluate(`document.querySelector('#tsd-search-results').replaceChildren()`);
-  // TypeDoc ignores input until its index has loaded, so repeat the query. The polling interval
-  // must exceed its 200 ms debounce.
-  const search = `(() => {
-    const link = document.querySelector('#tsd-search-results a');
-    if (link) return link.href;
+  await page.evaluate(`(() => {
     const input = document.querySelector('#tsd-search-input');
     input.value = ${JSON.stringify(query)};
     input.dispatchEvent(new Event('input'));
-  })()`;
-  const result = await page.waitForFunction(search, { polling: 300 });
+  })()`);
+  const result = await page.waitForFunction(
+    `document.querySelector('#tsd-search-results a')?.href`,
+  );
   return String(await result.jsonValue()).slice(siteURL.length + 1);
 }
 

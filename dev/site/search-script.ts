@@ -1,0 +1,79 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { PinnedResults } from './search.ts';
+
+/** Browser code that the edits call. */
+const HELPERS = String.raw`
+function pinRank(query, result) {
+  const positions = pinnedResults.get(query) ?? [];
+  const rank = positions.indexOf(Number(result.ref));
+  return rank === -1 ? positions.length : rank;
+}
+
+// Splits and trims words as the index does, and escapes lunr's query syntax. Whole words rank above
+// parts of words, or "disk full" would find "Diskless workers" first.
+function toLunrQuery(text) {
+  const terms = text
+    .split(/[\s*-]+/)
+    .map((word) => word.replace(/^\W+|\W+$/g, '').replace(/[:^~+\\]/g, '\\$&'))
+    .filter((word) => word !== '')
+    .map((word) => word + '^10 *' + word + '*');
+  // An empty query would match every page, and no indexed word is a lone period.
+  return terms.join(' ') || '.';
+}
+
+function openFirstResultOnEnter(input, results, search) {
+  input.addEventListener('keydown', (event) => {
+    if (event.key !== 'Enter' || event.isComposing) return;
+    if (results.querySelector('[aria-selected=true]')) return;
+    // The list lags behind the typing, so it may belong to an earlier query.
+    search();
+    results.querySelector('a')?.click();
+  });
+}
+
+// A link to the current page loads nothing, so the dialog would stay open.
+document.getElementById('tsd-search-results').addEventListener('click', (event) => {
+  if (!event.target.closest('a') || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  document.getElementById('tsd-search').dispatchEvent(new Event('cancel'));
+});
+`;
+
+/** Edits the site's copy of TypeDoc's script, which has no options for the query or the ranking. */
+export function editSearchScript(siteDirectory: string, pinned: PinnedResults): void {
+  const path = join(siteDirectory, 'assets/main.js');
+  let script = readFileSync(path, 'utf8');
+  const edit = (pattern: RegExp, replace: (code: string, ...groups: string[]) => string) => {
+    if (!pattern.test(script)) throw new Error(`cannot find ${pattern} in ${path}`);
+    script = script.replace(pattern, replace);
+  };
+  // lunr joins each edge's label and node ID without a separator, so it confuses some words that
+  // contain digits. A query that matches one of the invented words then throws.
+  edit(/(\w+)=\1\+\w+\+\w+\.id\b/, (key) => `${key}+','`);
+  // Search for `Config` when given `raft.Config`, and for `apply` when given `apply()` or
+  // `raft.apply(data)`. Metric names, such as `raft.apply`, continue in lowercase and are not calls.
+  edit(
+    /\.value\.trim\(\)/,
+    (query) => String.raw`${query}.replace(/^raft\.(?=[A-Z]|\w+\()|(?<=\w)\(.*/g, '')`,
+  );
+  edit(/(\w+)\.split\(" "\)\.map\([^;]*?\.join\(" "\)/, (_, query) => `toLunrQuery(${query})`);
+  edit(
+    /\w+\.addEventListener\("input",\w+\(\(\)=>\{(\w+\((\w+),(\w+),\w+,\w+\))\},200\)\)/,
+    (listen, search, results, input) =>
+      `${listen},openFirstResultOnEnter(${input},${results},()=>${search})`,
+  );
+  // TypeDoc ignores what is typed before its index has loaded.
+  edit(
+    /\.Index\.load\(\w+\.index\)/,
+    (load) =>
+      `${load},document.getElementById('tsd-search-input').dispatchEvent(new Event('input'))`,
+  );
+  // After the sort by score, move the pinned results to the top.
+  edit(
+    /(\w+)=\w+\.value\.trim\(\).*?\.sort\(\(\w+,\w+\)=>\w+\.score-\w+\.score\)/s,
+    (search, query) =>
+      `${search}.sort((first, second) => pinRank(${query}, first) - pinRank(${query}, second))`,
+  );
+  script += `\nconst pinnedResults = new Map(${JSON.stringify([...pinned])});\n${HELPERS}`;
+  writeFileSync(path, script);
+}
