@@ -51,5 +51,11 @@ if (process.argv.includes('--images')) {
     else response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page);
   });
   Object.assign(server, { maxConnections: 256, timeout: 60_000 });
-  server.listen(PORT, '127.0.0.1', () => console.log(`open http://localhost:${PORT}`));
+  server.once('listening', () => console.log(`open http://localhost:${server.address().port}`));
+  server.once('error', (error) => {
+    if (error.code !== 'EADDRINUSE') throw error;
+    console.log(`port ${PORT} is in use, so the playground uses another`);
+    server.listen(0, '127.0.0.1');
+  });
+  server.listen(PORT, '127.0.0.1');
 }

@@ -164,6 +164,44 @@ describe(`the playground in ${BROWSER}`, () => {
     expect(edges).toEqual([...edges].sort((a, b) => a - b));
   });
 
+  it('only stops a server on a double-click, and still offers to write', async () => {
+    await using profile = await newProfile();
+    const page = await open(profile);
+    await page.locator('[data-server=n3]').click();
+    const stop = await page.waitForSelector('.actions ::-p-text(Stop)');
+    await stop?.hover();
+    for (const clickCount of [1, 2]) {
+      await page.mouse.down({ clickCount });
+      await page.mouse.up({ clickCount });
+      await page.waitForSelector('.actions ::-p-text(Start with an empty disk)');
+    }
+    await page.locator('.actions ::-p-text(Write a value)').click({ count: 2 });
+    await page.locator('[aria-label="Deselect n3"]').click();
+    await page.waitForSelector('.hint');
+    await click(page, 'header ::-p-text(Copy link)');
+    await expect
+      .poll(() => page.url().match(/stop|start|wipe|write/g), { timeout: 60_000 })
+      .toEqual(['stop', 'write', 'write']);
+  });
+
+  it.each([844, 560])("shows a server's buttons on a phone %i px high", async (height) => {
+    await using profile = await newProfile();
+    const page = await open(profile);
+    await page.setViewport({ width: 375, height });
+    await click(page, '[data-server=n1]');
+    await page.waitForSelector('.actions ::-p-text(Stop)');
+    const hiddenButtons = () =>
+      page.$$eval('.actions:has(.links) button', (buttons) =>
+        buttons.flatMap((button) => {
+          const { left, bottom } = button.getBoundingClientRect();
+          return document.elementFromPoint(left + 10, bottom - 2) === button
+            ? []
+            : button.textContent;
+        }),
+      );
+    await expect.poll(hiddenButtons, { timeout: 60_000 }).toEqual([]);
+  });
+
   it('opens a link at its saved time, and reports an invalid link', async () => {
     await using profile = await newProfile();
     const page = await open(profile);
@@ -207,7 +245,7 @@ describe(`the playground in ${BROWSER}`, () => {
     const focused = () => page.evaluate(() => document.activeElement?.getAttribute('data-server'));
     while ((await focused()) !== 'n3') await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
-    await expect.poll(() => read(page, '.actions legend'), { timeout: 60_000 }).toBe('n3');
+    await expect.poll(() => read(page, '.actions.server legend'), { timeout: 60_000 }).toBe('n3');
     // The action buttons follow the last server in tab order.
     const isOnButton = () =>
       page.evaluate(() => document.activeElement?.closest('.actions') !== null);

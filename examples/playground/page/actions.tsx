@@ -1,12 +1,15 @@
 import type { JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
 import type { Action } from '../world/action.ts';
 import { type Frame, linkOf, type Name, type Server } from '../world/frame.ts';
+import { focusSelectedServer } from './keys.ts';
 import type { Player } from './player.ts';
 
 interface ActionsProps {
   readonly player: Player;
   readonly frame: Frame;
   readonly selected: Name | null;
+  readonly onDeselect: () => void;
 }
 
 interface Choice {
@@ -15,7 +18,7 @@ interface Choice {
   readonly title?: string;
 }
 
-/** Returns the actions available for a server. */
+/** Returns the actions available for a server. Start and Stop take each other's place. */
 function choicesFor({ id: server, status }: Server, isCut: boolean): readonly Choice[] {
   if (status === 'stopped') {
     return [
@@ -24,10 +27,10 @@ function choicesFor({ id: server, status }: Server, isCut: boolean): readonly Ch
     ];
   }
   return [
+    { label: 'Stop', action: { do: 'stop', server }, title: 'Kill its process' },
     isCut
       ? { label: 'Reconnect', action: { do: 'reconnect', server } }
       : { label: 'Isolate', action: { do: 'part', servers: [server] } },
-    { label: 'Stop', action: { do: 'stop', server }, title: 'Kill its process' },
     status === 'paused'
       ? { label: 'Resume', action: { do: 'resume', server } }
       : { label: 'Pause', action: { do: 'pause', server }, title: 'Suspend its process' },
@@ -38,15 +41,43 @@ function choicesFor({ id: server, status }: Server, isCut: boolean): readonly Ch
   ];
 }
 
-/** Action buttons for the selected server, or for the cluster if none is selected. */
-export function Actions({ player, frame, selected }: ActionsProps): JSX.Element {
+/** Action buttons for the selected server, and for the cluster. */
+export function Actions({ player, frame, selected, onDeselect }: ActionsProps): JSX.Element {
   const act = (action: Action) => () => void player.act(action);
   const server = frame.servers.find(({ id, status }) => id === selected && status !== 'absent');
-  if (server === undefined) return <ClusterActions player={player} frame={frame} act={act} />;
-  const others = frame.servers.filter(({ id, status }) => status !== 'absent' && id !== server.id);
-  const isCut = others.every(({ id }) => frame.cuts.has(linkOf(id, server.id)));
   return (
-    <fieldset class="actions">
+    <>
+      {server === undefined ? (
+        <p class="actions hint">
+          Select a server to stop, pause or wipe it. Click a link to cut it.
+        </p>
+      ) : (
+        <ServerActions server={server} frame={frame} act={act} onDeselect={onDeselect} />
+      )}
+      <ClusterActions player={player} frame={frame} act={act} />
+    </>
+  );
+}
+
+interface ServerActionsProps {
+  readonly server: Server;
+  readonly frame: Frame;
+  readonly act: (action: Action) => () => void;
+  readonly onDeselect: () => void;
+}
+
+function ServerActions({ server, frame, act, onDeselect }: ServerActionsProps): JSX.Element {
+  const buttons = useRef<HTMLFieldSetElement>(null);
+  useEffect(() => void buttons.current?.scrollIntoView({ block: 'nearest' }), [server.id]);
+  const others = frame.servers.filter(({ id, status }) => status !== 'absent' && id !== server.id);
+  const isCut =
+    others.length > 0 && others.every(({ id }) => frame.cuts.has(linkOf(id, server.id)));
+  const deselect = (): void => {
+    focusSelectedServer();
+    onDeselect();
+  };
+  return (
+    <fieldset class="actions server" ref={buttons}>
       <legend>{server.id}</legend>
       {choicesFor(server, isCut).map(({ label, action, title }) => (
         <button type="button" key={label} title={title} onClick={act(action)}>
@@ -65,6 +96,9 @@ export function Actions({ player, frame, selected }: ActionsProps): JSX.Element 
           );
         })}
       </span>
+      <button type="button" class="quiet" aria-label={`Deselect ${server.id}`} onClick={deselect}>
+        ×
+      </button>
     </fieldset>
   );
 }
@@ -82,7 +116,7 @@ function ClusterActions({ player, frame, act }: ClusterActionsProps): JSX.Elemen
   );
   const isOn = isWriting?.action.do === 'clients-on';
   return (
-    <fieldset class="actions">
+    <fieldset class="actions cluster">
       <legend class="hidden">The cluster</legend>
       <button type="button" onClick={act({ do: 'write', server: null })}>
         Write a value
@@ -99,7 +133,6 @@ function ClusterActions({ player, frame, act }: ClusterActionsProps): JSX.Elemen
           Add a server
         </button>
       )}
-      <span class="hint">Select a server to stop, pause or wipe it. Click a link to cut it.</span>
     </fieldset>
   );
 }

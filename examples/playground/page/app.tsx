@@ -89,7 +89,15 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
     [...frame.servers, frame.cuts, problem, trace, lesson?.scene, lesson?.isWaiting, isOver],
   );
   const actions = useMemo(
-    () => trace === null && <Actions player={player} frame={frame} selected={selected} />,
+    () =>
+      trace === null && (
+        <Actions
+          player={player}
+          frame={frame}
+          selected={selected}
+          onDeselect={() => onSelect(null)}
+        />
+      ),
     [...frame.servers, frame.cuts, trace, selected, player.session.run.steps.length],
   );
   return (

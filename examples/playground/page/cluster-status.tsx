@@ -1,37 +1,7 @@
 import type { JSX } from 'preact';
-import { formatList } from '../world/events.ts';
-import { type Frame, type Partition, partitionsOf, type Server, votersOf } from '../world/frame.ts';
+import { type Frame, partitionsOf, type Server } from '../world/frame.ts';
+import { type Summary, summarizeCluster, summarizePartition } from '../world/summary.ts';
 import type { Player } from './player.ts';
-
-interface Summary {
-  readonly title: string;
-  readonly why: string;
-  readonly isHealthy: boolean;
-}
-
-/** Explains whether a partition can make progress. */
-function summarize({
-  servers,
-  votes,
-  needed,
-  totalVoters: all,
-  isMajority: isHealthy,
-}: Partition): Summary {
-  const names = formatList(servers.map(({ id }) => id));
-  const leader = servers.find(({ role }) => role === 'leader');
-  const count = `${votes} of ${all}`;
-  if (isHealthy && leader !== undefined) {
-    const why = `${count} voters are a majority, and ${leader.id} is the leader.`;
-    return { title: `${names} have a quorum.`, why, isHealthy };
-  }
-  if (isHealthy) {
-    const why = `They have no leader yet, but ${count} voters are a majority.`;
-    return { title: `${names} will elect a leader.`, why, isHealthy };
-  }
-  const why = `This partition has ${count} voters, but a quorum needs ${needed}.`;
-  if (leader === undefined) return { title: `${names} cannot reach a quorum.`, why, isHealthy };
-  return { title: `${leader.id} is a stale leader.`, why, isHealthy };
-}
 
 interface ClusterStatusProps {
   readonly frame: Frame;
@@ -42,7 +12,6 @@ interface ClusterStatusProps {
 /** Summarizes the cluster's status and suggests an action. */
 export function ClusterStatus({ frame, player, leader }: ClusterStatusProps): JSX.Element {
   const groups = partitionsOf(frame);
-  const voters = votersOf(frame);
   const [whole] = groups;
   if (player.problem !== '')
     return <Card summaries={[{ title: player.problem, why: '', isHealthy: false }]} />;
@@ -62,31 +31,19 @@ export function ClusterStatus({ frame, player, leader }: ClusterStatusProps): JS
   }
   if (groups.length > 1) {
     return (
-      <Card summaries={groups.slice(0, 3).map(summarize)}>
+      <Card summaries={groups.slice(0, 3).map(summarizePartition)}>
         <button type="button" class="main" onClick={() => void player.act({ do: 'heal' })}>
           Heal the partition
         </button>
       </Card>
     );
   }
-  if (whole === undefined || !whole.isMajority) {
-    const why =
-      `${whole?.votes ?? 0} of ${voters.length} voters are running, but committing an entry ` +
-      `requires ${whole?.needed ?? 0}.`;
-    return <Card summaries={[{ title: 'The cluster has lost quorum.', why, isHealthy: false }]} />;
+  const summaries = [summarizeCluster(frame)];
+  if (leader === null || !whole?.isMajority || whole.servers.length === 1) {
+    return <Card summaries={summaries} />;
   }
-  if (leader === null) {
-    const why = `A candidate needs ${whole.needed} of ${voters.length} votes to win the election.`;
-    return <Card summaries={[{ title: 'The cluster has no leader.', why, isHealthy: true }]} />;
-  }
-  const others = whole.servers.filter(({ id }) => id !== leader.id).map(({ id }) => id);
-  const count = `${whole.needed} of ${voters.length}`;
-  const title = `${leader.id} is the leader; ${formatList(others)} are followers.`;
-  const why =
-    'They replicate the values that clients write: A, B, C… ' +
-    `An entry is committed once ${count} servers store it. What if the leader fails?`;
   return (
-    <Card summaries={[{ title, why, isHealthy: true }]}>
+    <Card summaries={summaries}>
       <button
         type="button"
         class="main"

@@ -3,8 +3,8 @@ import { type Frame, leaderOf, type Name } from '../world/frame.ts';
 import type { Player } from './player.ts';
 
 /** Deselecting a server removes its buttons, so move focus from them to the server. */
-function focusSelectedServer(): void {
-  if (document.activeElement?.closest('.actions')) {
+export function focusSelectedServer(): void {
+  if (document.activeElement?.closest('.actions.server')) {
     document.querySelector<SVGElement>('.node.selected')?.focus();
   }
 }

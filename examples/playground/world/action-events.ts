@@ -12,6 +12,7 @@ function describeQuorum(frame: Frame): string {
   if (majority === undefined)
     return `No partition has a quorum of ${needed}, so nothing can commit.`;
   const names = formatList(majority.servers.map(({ id }) => id));
+  if (majority.servers.length === 1) return `${names} is the only voter, so it is a quorum.`;
   return `${names} are still connected, and a quorum needs only ${needed}.`;
 }
 

@@ -140,7 +140,8 @@ export function describeCommit(
 ): EventDescription | null {
   if (entry.kind === 'noop') return null;
   if (entry.kind === 'configuration') {
-    const text = `The members are now ${formatList(voters)}.`;
+    const members = voters.length === 1 ? 'The only member is' : 'The members are';
+    const text = `${members} now ${formatList(voters)}.`;
     const why = 'The configuration entry is committed.';
     return event(null, text, why, entry.index === 1);
   }
