@@ -40,6 +40,8 @@ export interface StatusResponses {
 /** Status responses, plus the health checks of the members that completed one. */
 export interface DiagnosisInput extends StatusResponses {
   readonly healthChecks: ReadonlyMap<ServerID, HealthCheck>;
+  /** The voters that an observer saw last, for when no server reports a configuration. */
+  readonly lastKnownVoters?: readonly ServerID[];
 }
 
 /** True if a server is known to belong to another cluster. */

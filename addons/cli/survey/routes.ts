@@ -1,4 +1,4 @@
-import type { Server, ServerAddress } from '../../../index.ts';
+import type { Server, ServerAddress, ServerID } from '../../../index.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import type { ClusterIdentity } from '../../admin/diagnosis/status-responses.ts';
 
@@ -12,6 +12,8 @@ export class Routes {
   readonly hasStatus = new Map<ServerAddress, boolean>();
   /** The members found by the last successful survey. */
   members: readonly ServerRef[] = [];
+  /** The voters in the last diagnosis that found a configuration. */
+  voters: readonly ServerID[] = [];
   /** The cluster identity of the first server in the last survey. */
   identity: ClusterIdentity = { clusterID: '', clusterName: '' };
   /** Directly reachable servers, by dialed address. */

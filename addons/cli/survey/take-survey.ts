@@ -1,5 +1,5 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
-import { buildClusterView } from '../../admin/diagnosis/cluster-view.ts';
+import { buildClusterView, type ClusterView } from '../../admin/diagnosis/cluster-view.ts';
 import type { HealthCheck } from '../../admin/diagnosis/health-check.ts';
 import {
   type DiagnosisInput,
@@ -20,7 +20,7 @@ export interface SurveyClient {
   readonly query: (to: Recipient) => Promise<QueriedServer>;
   healthCheck(to: Recipient, others: readonly ServerID[]): Promise<HealthCheck>;
   /** Results from the previous survey. */
-  readonly known: Pick<Routes, 'identity' | 'members'>;
+  readonly known: Pick<Routes, 'identity' | 'members' | 'voters'>;
 }
 
 /** Determines the ID of a server that was known only by address. */
@@ -67,9 +67,8 @@ export async function takeSurvey(
 /** Runs health checks: voters test their links to other voters, and nonvoters to the leader. */
 async function runHealthChecks(
   client: SurveyClient,
-  survey: StatusResponses,
+  { servers, leader }: ClusterView,
 ): Promise<Map<ServerID, HealthCheck>> {
-  const { servers, leader } = buildClusterView(survey);
   const running = servers.filter((one) => one.isMember && one.condition === 'running');
   const healthChecks = new Map<ServerID, HealthCheck>();
   await Promise.all(
@@ -91,11 +90,19 @@ export async function collectHealthInput(
   address: ServerAddress,
 ): Promise<DiagnosisInput> {
   const survey = await takeSurvey(client, address);
-  const healthChecks = await runHealthChecks(client, survey);
+  const cluster = buildClusterView(survey);
+  const voters = cluster.servers.filter(({ isVoter }) => isVoter).map(({ id }) => id);
+  if (voters.length > 0) client.known.voters = voters;
+  const healthChecks = await runHealthChecks(client, cluster);
   const peers = [...healthChecks.values()].flatMap(({ replica }) => replica?.peers ?? []);
   const wasQueried = (peer: Recipient): boolean =>
     survey.servers.some(({ id, address }) => id === peer.id || address === peer.address);
   const absent = new Map(peers.filter((peer) => !wasQueried(peer)).map((peer) => [peer.id, peer]));
   const more = await Promise.all([...absent.values()].slice(0, MAX_SERVERS).map(client.query));
-  return { ...survey, servers: [...survey.servers, ...more], healthChecks };
+  return {
+    ...survey,
+    servers: [...survey.servers, ...more],
+    healthChecks,
+    lastKnownVoters: client.known.voters,
+  };
 }

@@ -1,0 +1,60 @@
+import { expect, it } from 'vitest';
+import {
+  CONNECTION_REFUSED,
+  clusterFixture,
+  LAST,
+  MEMBERS,
+  NOW_MS,
+  type StatusOverrides,
+  TIMED_OUT,
+} from '../../../dev/documentation/status-fixtures.ts';
+import { ServerSuffrage } from '../../../index.ts';
+import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
+import { Routes } from './routes.ts';
+import { collectHealthInput } from './take-survey.ts';
+
+const GO = { kind: 'raft', id: '', term: 4, lastIndex: LAST } as const;
+const NONVOTER = { id: 'd', address: 'd:7000', suffrage: ServerSuffrage.Nonvoter };
+
+/** Returns the health that one observer reports for each state of the cluster in turn. */
+async function watch(...states: StatusOverrides[]): Promise<string[]> {
+  const known = new Routes();
+  const reported: string[] = [];
+  for (const state of states) {
+    const { servers } = clusterFixture(state, [...MEMBERS, NONVOTER]);
+    const input = await collectHealthInput(
+      {
+        known,
+        nowMs: () => NOW_MS,
+        query: async ({ id, address }) => {
+          const response = servers.find((one) => one.address === address)?.response ?? TIMED_OUT;
+          return { id, address, response: { ...response }, via: '' };
+        },
+        healthCheck: () => Promise.reject(new Error('no health check')),
+      },
+      MEMBERS[0]?.address ?? '',
+    );
+    reported.push(diagnoseCluster(input).health);
+  }
+  return reported;
+}
+
+const STOPPED = {
+  a: CONNECTION_REFUSED,
+  b: CONNECTION_REFUSED,
+  c: CONNECTION_REFUSED,
+  d: CONNECTION_REFUSED,
+};
+
+it.each([
+  ['every server is stopped', 'DOWN', STOPPED],
+  ['two voters are stopped and the third times out', 'DOWN', { ...STOPPED, c: TIMED_OUT }],
+  ['two voters time out', 'UNKNOWN', { ...STOPPED, b: TIMED_OUT, c: TIMED_OUT }],
+  ['two voters speak only Raft', 'UNKNOWN', { ...STOPPED, b: GO, c: GO }],
+])('remembers the voters, so that when %s it reports %s', async (_, health, state) => {
+  expect((await watch({}, state, state)).slice(1)).toEqual([health, health]);
+});
+
+it('does not report an outage of a cluster that it has never seen', async () => {
+  expect(await watch(STOPPED, STOPPED)).toEqual(['UNKNOWN', 'UNKNOWN']);
+});
