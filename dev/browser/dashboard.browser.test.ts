@@ -7,14 +7,15 @@ import { Connection } from '../../addons/cli/connection.ts';
 import { runDashboard } from '../../addons/cli/dashboard/dashboard.ts';
 import { replicatedMap, startReplica } from '../../addons/replica/index.ts';
 import { silentLogger } from '../../index.ts';
+import { cliCommand } from '../../internal/shell-command.ts';
 import { temporaryDirectory } from '../fixtures/real-world.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { BROWSER, newProfile } from './profile.ts';
 
-/** Regenerates the screenshots in docs/reference/cli.md, without the HTML injected into names. */
+/** Regenerates the screenshots in docs/reference/cli.md, without the markup injected into names. */
 const updateImages = process.env['UPDATE_IMAGES'] !== undefined;
-const HTML = updateImages ? '' : '<img/src=x>';
+const HTML = updateImages ? '' : '<img/src=x>`';
 const LOCK = `nightly-report${HTML}`;
 
 async function startCluster() {
@@ -60,6 +61,16 @@ function expectText(page: Page, selector: string) {
   return expect.poll(read, { timeout: 30_000, interval: 200 });
 }
 
+/** Lets the page render between the two clicks, as a person's double-click does. */
+async function doubleClick(page: Page, selector: string): Promise<void> {
+  await page.hover(selector);
+  for (const clickCount of [1, 2]) {
+    await page.mouse.down({ clickCount });
+    await page.mouse.up({ clickCount });
+    await page.evaluate('new Promise(requestAnimationFrame)');
+  }
+}
+
 /** Generates load so that the charts in the screenshots have data. */
 async function writeFor(seconds: number, write: () => Promise<unknown>) {
   for (let i = 0; i < seconds * 10; i += 1) {
@@ -101,6 +112,9 @@ describe(`the dashboard in ${BROWSER}`, () => {
     const [second, third] = leader() === one ? [one, other] : [other, one];
     await expectText(page, '.timeline li:first-child').toContain(`${second.id} leads`);
     await expectText(page, '.timeline li').toContain(`${first.id} leads`);
+    const removal = cliCommand('members remove', second.address, first.id);
+    await expectText(page, '.advice code').toContain(removal);
+    await expectText(page, '.advice').toContain(`if ${first.id} is permanently lost`);
     if (updateImages) {
       const writing = writeFor(16, write);
       await sleep(11_000);
@@ -117,15 +131,29 @@ describe(`the dashboard in ${BROWSER}`, () => {
       ['remove', `Remove ${first.id} from`, 'dialog p', 'is not a member'],
     ] as const;
     for (const [kind, question, selector, outcome] of changes) {
-      await page.click(`[data-kind=${kind}]`);
+      await doubleClick(page, `[data-kind=${kind}]`);
       await expectText(page, 'dialog h3').toContain(question);
-      await page.click('dialog .main');
+      await doubleClick(page, 'dialog .main');
       await expectText(page, selector).toContain(outcome);
-      await page.click('dialog button');
+      await doubleClick(page, 'dialog button');
+      await expectText(page, 'dialog').toBe('');
     }
     await expectText(page, '.members tbody th').not.toContain(first.id);
     expect(await page.$$('img')).toEqual([]);
     expect(await page.$$('canvas')).toHaveLength(4);
     expect(logged.filter((line) => /Content.Security.Policy/i.test(line))).toEqual([]);
+  });
+
+  it('stays DOWN when the last server stops', async () => {
+    await using profile = await newProfile();
+    const servers = await startCluster();
+    const { page } = await profile.openURL(await startDashboard(servers[0]?.address ?? ''));
+    await expectText(page, '.diagnosis strong').toBe('HEALTHY');
+    for (const { replica } of servers) {
+      await replica.raft?.shutdown({ transferLeadership: false });
+      await replica.close();
+    }
+    await expectText(page, '.finding').toContain('No server returned its status.');
+    await expectText(page, '.diagnosis strong').toBe('DOWN');
   });
 });

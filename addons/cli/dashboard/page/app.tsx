@@ -10,9 +10,12 @@ import { Members } from './members.tsx';
 import { formatTime, idsOf } from './shown.ts';
 import { Timeline } from './timeline.tsx';
 
+/** A backtick within a word, as in a server's ID, neither starts nor ends code. */
+const CODE = /(?<=^|[\s(])`(\w[^`]*)`(?=$|[\s.,;:)])/;
+
 /** Renders backtick-quoted text as code. */
 function withCode(text: string): (JSX.Element | string)[] {
-  return text.split('`').map((part, i) => (i % 2 === 0 ? part : <code key={part}>{part}</code>));
+  return text.split(CODE).map((part, i) => (i % 2 === 0 ? part : <code key={part}>{part}</code>));
 }
 
 function DiagnosisCard({ diagnosis }: { diagnosis: Diagnosis }): JSX.Element {

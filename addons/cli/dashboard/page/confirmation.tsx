@@ -52,11 +52,15 @@ export function Confirmation({ change, onClose }: Props): JSX.Element {
         <button type="button" onClick={onClose}>
           {outcome === null ? 'Cancel' : 'Close'}
         </button>
-        {outcome === null && (
-          <button type="button" class="main" onClick={() => void confirm()}>
-            {button}
-          </button>
-        )}
+        {/* Stays in place when disabled, so that Close does not move under a second tap. */}
+        <button
+          type="button"
+          class="main"
+          disabled={outcome !== null}
+          onClick={() => void confirm()}
+        >
+          {button}
+        </button>
       </div>
     </dialog>
   );
