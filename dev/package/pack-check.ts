@@ -1,16 +1,20 @@
 /**
- * Packs the package, installs the tarball in a fresh project and tests it there:
+ * Packs the package, installs the tarball in a fresh project and tests it there. Also installs
+ * from a Git URL.
+ *
  * `npm run pack:check [-- --keep FOLDER]`. `--keep` preserves the project so that its `smoke.js`
  * can be run under other Node versions.
  */
+import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
+import { checkGitInstall, checkReadmeProgram, installTarball } from './install.ts';
 import { checkImport } from './loading.ts';
 import {
   deadCitations,
@@ -22,19 +26,25 @@ import {
   type Packed,
   pack,
 } from './tarball.ts';
-import { checkWorkerGuide, TSX_PACKAGE, WORKER_GUIDE_SETUPS } from './worker-guide.ts';
+import { checkWorkerGuide, WORKER_GUIDE_SETUPS } from './worker-guide.ts';
 
 const run = promisify(execFile);
 
 const MAX_BYTES = 4_400_000;
 const MAX_FILES = 1000;
 
+/** `npm pack` runs `prepare`, which must reuse an existing build, such as that of `npm ci`. */
+async function packWithoutBuilding(folder: string): Promise<Packed> {
+  const outputs = ['dist/bundle/index.js', 'dist/types/index.d.ts'];
+  const builtAt = () => Promise.all(outputs.map(async (path) => (await stat(path)).mtimeMs));
+  const before = await builtAt();
+  const packed = pack('--pack-destination', folder);
+  assert.deepEqual(await builtAt(), before, 'npm pack built the package again');
+  return packed;
+}
+
 async function install(folder: string, tarball: string): Promise<void> {
-  const manifest = { name: 'consumer', version: '1.0.0', private: true, type: 'module' };
-  await writeFile(join(folder, 'package.json'), JSON.stringify(manifest));
-  await run(...npmCommand('install', '--no-audit', '--no-fund', tarball, TSX_PACKAGE), {
-    cwd: folder,
-  });
+  await installTarball(folder, tarball);
   const smoke = fileURLToPath(new URL('./smoke.js', import.meta.url));
   await copyFile(smoke, join(folder, 'smoke.js'));
 }
@@ -110,7 +120,7 @@ async function checkAll(folder: string): Promise<void> {
   const own = [...exportTargets(imports).values(), ...Object.values<string>(commands)];
   const entries = [...targets.values(), ...browserTargets.values(), ...own];
   const specifiers = [...targets.keys()].map((subPath) => subPath.replace('.', 'quorate'));
-  const packed = await step('npm pack', () => pack('--pack-destination', folder));
+  const packed = await step('npm pack', () => packWithoutBuilding(folder));
   if (packed === undefined) return;
   const tarball = join(folder, packed.filename);
   const npx = (...args: string[]) => run(...npmCommand('exec', '--no', '--', ...args));
@@ -133,6 +143,10 @@ async function checkAll(folder: string): Promise<void> {
       throw new Error(`unexpected CLI output: ${stderr}`);
   });
   await step('smoke', () => run(process.execPath, ['smoke.js'], { cwd: folder }));
+  await step("run the README's program", () => checkReadmeProgram(folder));
+  await step("install from Git, and run the README's program", () =>
+    checkGitInstall(packed.files.map(({ path }) => path)),
+  );
   // Concurrent, because each run spends much of its time waiting for an election.
   await Promise.all(
     WORKER_GUIDE_SETUPS.map((setup) => {
