@@ -36,7 +36,7 @@ const readFile = promisify(fs.read);
 const writeFile = promisify(fs.write);
 
 /** On other platforms, O_DSYNC is unavailable or does not flush the drive's cache. */
-const WRITES_THROUGH = process.platform === 'linux';
+export const WRITES_THROUGH = process.platform === 'linux';
 
 /** Node.js cannot read or write more than 2 GiB at once. */
 const MAX_BYTES = 2 ** 30;

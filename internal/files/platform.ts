@@ -24,6 +24,14 @@ export function assertNotBundled(): void {
   );
 }
 
+/** Creates the error for a dependency whose native binary cannot be loaded. */
+export function nativeLoadError(name: string, cause: unknown): RaftError {
+  const text =
+    `${name} cannot be loaded: install it on this system with its optional dependencies, ` +
+    'and set outputFileTracingIncludes in Next.js (see docs/reference/supported-platforms.md)';
+  return new RaftError('ERR_UNSUPPORTED_PLATFORM', text, { cause });
+}
+
 /** Throws `ERR_UNSUPPORTED_PLATFORM` if disk stores cannot work. Call it before any write. */
 export function checkPlatform(): void {
   if ('permission' in process && process.permission !== undefined) {

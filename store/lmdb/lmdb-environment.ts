@@ -1,11 +1,10 @@
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Database, Key, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
+import type { Database, RootDatabase } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { invalidArgument } from '../../internal/checks.ts';
 import { assertNoGoStoreFiles } from '../../internal/files/go-stores.ts';
-import { FILE_MODE } from '../../internal/files/modes.ts';
 import { nodeFileSystem, syncDirectory } from '../../internal/files/node-file-system.ts';
 import { checkPlatform } from '../../internal/files/platform.ts';
 import { WatchedFile } from '../../internal/files/watched-file.ts';
@@ -28,34 +27,15 @@ import type { KeyedRecord } from '../entry-codec.ts';
 import { FailureFile, recordStartupFailure } from '../failure-file.ts';
 import { checkKeys, type KeyDatabase, type SegmentEnd } from '../stable-keys.ts';
 import { checkTransaction, type Watermark, WatermarkWriter } from '../watermark.ts';
-import {
-  type BinaryDatabase,
-  getProperty,
-  openError,
-  readBinary,
-  writeError,
-} from './lmdb-errors.ts';
+import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
 import { FILE_ENCODERS, type LMDBFile } from './lmdb-file.ts';
-
-/** Initial memory map size. This is not a limit: LMDB grows the map as needed. */
-const RESERVED_MAP_BYTES = 2 ** 30;
+import { openRoot } from './open-root.ts';
 
 const SKIPPED_CHECKS_WARNING =
   'skipping the page checks of the store: use skipPageChecks for one start only ' +
   '(see docs/operations/disaster-recovery.md#start-without-page-checks)';
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const;
-/**
- * Turns off two lmdb-js defaults. `overlappingSync` would make a commit visible before it is
- * durable, and `eventTurnBatching` would cause an unhandled rejection when a commit fails.
- */
-const SETTINGS = {
-  overlappingSync: false,
-  eventTurnBatching: false,
-  mapSize: RESERVED_MAP_BYTES,
-  permissionsMode: FILE_MODE,
-  encoding: 'binary',
-} as const;
 
 type Bytes = Database<Uint8Array, Uint8Array>;
 type Root = RootDatabase<Uint8Array, Uint8Array>;
@@ -83,35 +63,17 @@ function totalPageBytes(root: Pick<Root, 'getStats'>): number {
 }
 
 /**
- * Returns a function that reads the last transaction ID from the data file's meta pages.
- * `getStats()` gets the ID from `env.info()`, but also starts a read transaction and a timer and
- * collects statistics for three trees. `env` is undocumented, so `getStats()` is the fallback.
+ * Reads the last transaction ID from the data file's meta pages. `getStats()` also calls the
+ * undeclared `env.info()`, but adds a read transaction, a timer and statistics for three trees.
  */
-function lastTransactionReader(root: Root): () => number {
-  const env = getProperty(root, 'env');
-  const info = getProperty(env, 'info');
-  const readInfo: () => object =
-    typeof info === 'function' ? () => info.call(env) : () => root.getStats();
-  return () => readStatistic(readInfo(), 'lastTxnId');
-}
-
-/** Loads lmdb on first use, so that no import of this package loads native code. */
-async function openRoot<V, K extends Key>(
-  options: RootDatabaseOptionsWithPath,
-): Promise<RootDatabase<V, K>> {
-  const { open } = await import('lmdb').catch((thrown: unknown) => {
-    const text =
-      'lmdb cannot be loaded: install it on this system with its optional dependencies, ' +
-      'and set outputFileTracingIncludes in Next.js (see docs/reference/supported-platforms.md)';
-    throw new RaftError('ERR_UNSUPPORTED_PLATFORM', text, { cause: thrown });
-  });
-  return open<V, K>(options);
+function lastTransaction(root: Root): number {
+  return readStatistic(Reflect.get(root, 'env').info(), 'lastTxnId');
 }
 
 /** Opens or creates a single-database file. The caller must first check that LMDB accepts it. */
 export async function openLMDBFile(path: string): Promise<LMDBFile> {
   // Access is random, so disable read-ahead, which would fetch up to 512 kB per uncached page.
-  const options = { path, noSubdir: true, noReadAhead: true, ...SETTINGS };
+  const options = { path, noSubdir: true, noReadAhead: true };
   const root = await openRoot<Buffer, string>({ ...options, ...FILE_ENCODERS });
   try {
     checkExclusive(root);
@@ -132,7 +94,7 @@ async function checkFormat(root: Root, path: string, opener: Opener): Promise<vo
       throw new RaftError('ERR_STORE_FORMAT', 'its LMDB database belongs to another program');
     }
     try {
-      await root.put(utf8(FORMAT_KEY), utf8(expected));
+      await root.batch(() => root.put(utf8(FORMAT_KEY), utf8(expected)));
     } catch (thrown) {
       throw await writeError(thrown, path, expected.length);
     }
@@ -162,7 +124,6 @@ export class LMDBEnvironment implements KeyDatabase {
   readonly #file: WatchedFile;
   readonly #lock: DirectoryLock;
   readonly #watermark: WatermarkWriter;
-  readonly #lastTransaction: () => number;
 
   private constructor(
     root: Root,
@@ -178,7 +139,6 @@ export class LMDBEnvironment implements KeyDatabase {
     this.#lock = lock;
     this.#root = root;
     this.root = root;
-    this.#lastTransaction = lastTransactionReader(root);
     this.logs = root.openDB<Uint8Array, Uint8Array>('logs', BINARY);
     this.#values = root.openDB<Uint8Array, Uint8Array>('stable', BINARY);
     checkKeys(this, [...this.#values.getKeys()]);
@@ -219,7 +179,7 @@ export class LMDBEnvironment implements KeyDatabase {
     found: Watermark,
   ): Promise<LMDBEnvironment> {
     const { path } = lock;
-    const root: Root = await openRoot({ path, noSubdir: false, ...SETTINGS, ...BINARY });
+    const root: Root = await openRoot({ path, noSubdir: false, ...BINARY });
     let watermark: WatermarkWriter | null = null;
     let failure: FailureFile | null = null;
     try {
@@ -279,7 +239,7 @@ export class LMDBEnvironment implements KeyDatabase {
   }
 
   /**
-   * Runs one transaction. Resolves once it is durable; a failed transaction writes nothing.
+   * Runs one transaction. Resolves once it is durable. After a failure, every commit fails.
    *
    * @param queue queues at least one put or remove; must not throw, or a partial batch would commit
    * @param records the records being written, whose size is reported if the disk is full
@@ -289,17 +249,17 @@ export class LMDBEnvironment implements KeyDatabase {
     // Check now whether an older copy has overwritten the open file. This commit increments the
     // transaction ID, which could hide the difference.
     const file = this.#file.path;
-    const before = this.#lastTransaction();
+    const before = lastTransaction(this.#root);
     checkTransaction(file, before, this.#watermark.mark.transaction);
     try {
-      await runDiskOperation(() => this.#values.batch(queue));
+      await runDiskOperation(() => this.#root.batch(queue));
     } catch (thrown) {
       const sizeBytes = records.reduce((sum, { record }) => sum + record.length, 0);
       throw await this.writeError(thrown, sizeBytes);
     }
     // Read the ID before checking ownership. Otherwise it could belong to a new owner's
     // transaction, which may not be durable yet.
-    const transaction = this.#lastTransaction();
+    const transaction = lastTransaction(this.#root);
     this.checkOwner();
     // LMDB takes the transaction ID from its lock file, and loses the write if that file is stale.
     checkTransaction(file, transaction, before + 1);

@@ -40,6 +40,16 @@ describe('writeError', () => {
     expect(gone).toMatchObject({ code: 'ERR_STORE_WRITE', cause: { message: 'closed' } });
   });
 
+  it('does not wait for a cause that lmdb-js never reports', async () => {
+    const thrown = Object.assign(new Error('Commit failed'), {
+      commitError: new Promise(() => {}),
+    });
+    expect(await writeError(thrown, path, 1)).toMatchObject({
+      code: 'ERR_STORE_WRITE',
+      message: expect.stringContaining('EPERM or ENOENT'),
+    });
+  });
+
   it('returns a RaftError unchanged', async () => {
     const full = new RaftError('ERR_STORE_FULL', 'full');
     expect(await writeError(full, path, 1)).toBe(full);

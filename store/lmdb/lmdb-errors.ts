@@ -1,4 +1,5 @@
 import { constants } from 'node:os';
+import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../../internal/raft-error.ts';
 import { asError, wrapError } from '../../raft/errors.ts';
 import { freeBytes } from '../data-files.ts';
@@ -41,15 +42,18 @@ export function getProperty(value: unknown, name: string): unknown {
 
 /**
  * Returns the cause of a failed commit. lmdb-js reports only "Commit failed", and attaches a
- * promise that rejects with the cause.
+ * promise that it rejects with the cause in the same turn. It never does for error numbers 1 and 2,
+ * which it mistakes for progress reports.
  */
 async function unwrapCommitError(thrown: unknown): Promise<Error> {
+  const commitError = getProperty(thrown, 'commitError');
+  if (commitError === undefined) return asError(thrown);
   try {
-    await getProperty(thrown, 'commitError');
+    await Promise.race([commitError, setImmediate()]);
   } catch (reason) {
     return asError(reason);
   }
-  return asError(thrown);
+  return new Error('the commit failed with error 1 or 2 (EPERM or ENOENT)', { cause: thrown });
 }
 
 /**
