@@ -72,6 +72,7 @@ const layers = [
   layer('autopilot', '^addons/autopilot/', ['^raft/', ROOT_ENTRY_POINTS]),
   layer('admin', '^addons/admin/', [LIBRARY, ROOT_ENTRY_POINTS, '^addons/autopilot/']),
   layer('forwarding', '^addons/forwarding/', ['^raft/', ROOT_ENTRY_POINTS]),
+  layer('cluster', '^addons/cluster/', [LIBRARY, ROOT_ENTRY_POINTS, '^addons/(admin|forwarding)/']),
   layer('replica', '^addons/replica/', [LIBRARY, ROOT_ENTRY_POINTS, '^addons/(?!cli/)']),
   layer('cli', '^addons/cli/', [LIBRARY, ROOT_ENTRY_POINTS, '^addons/']),
   layer('testing', '^testing/', [LIBRARY, ROOT_ENTRY_POINTS, '^addons/(?!cli/)']),

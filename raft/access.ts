@@ -2,7 +2,7 @@
 
 import { ComponentLogger } from '../internal/log/component-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
-import { defaultConfig } from './config.ts';
+import { DEFAULT_MAX_COMMAND_BYTES, defaultConfig } from './config.ts';
 import type { Configuration, ServerID } from './configuration.ts';
 import type { StateSource } from './durable/open-state.ts';
 import { ErrRaftShutdown } from './errors.ts';
@@ -22,10 +22,16 @@ import { NO_TIMEOUT } from './timeout.ts';
 export interface NodeAccess extends StateSource {
   /** The config, stores and transport that the node was started with. */
   readonly dependencies: Pick<NodeDependencies, 'config' | 'logs' | 'snaps' | 'trans'>;
+  /** `Config.maxCommandSize`, or its default. */
+  readonly maxCommandSize: number;
   /** Total size of the log entries appended since the node started. */
   appendedBytes(): number;
   /** True while so many proposals are waiting that forwarded commands must be rejected. */
   isBacklogged(): boolean;
+  /** True if `id` is among the servers that were most recently removed. */
+  wasRemoved(id: ServerID): boolean;
+  /** Called when `shutdown()` may transfer the leadership. The transfer waits for its result. */
+  beforeHandover: (() => Promise<void> | undefined) | null;
   /** Wraps the node's logger in a filter. */
   filterLog(filter: (logger: Logger) => Logger): void;
   /** Sets the listener that is called when `restore()` has replaced the state. */
@@ -49,9 +55,12 @@ export interface NodeAccess extends StateSource {
 export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies): NodeAccess {
   return {
     dependencies,
+    maxCommandSize: dependencies.config.maxCommandSize ?? DEFAULT_MAX_COMMAND_BYTES,
     fullSnapshots: runner.fullSnapshots,
     appendedBytes: () => runner.entries.size.bytes,
     isBacklogged: () => runner.requests.isBacklogged,
+    wasRemoved: (id) => runner.node.formerMembers.get(id) !== undefined,
+    beforeHandover: null,
     filterLog(filter) {
       if (runner.node.logger instanceof ComponentLogger) runner.node.logger.filter(filter);
     },

@@ -220,8 +220,9 @@ export class Raft implements RaftNode {
   shutdown(options: ShutdownOptions = {}): Future<void> {
     const { requests } = this.#runner;
     const stop = (): Promise<void> => this.#runner.shutdown();
+    const handOver = () => requests.transferBeforeShutdown();
     const transfer = shouldTransferLeadership(options)
-      ? requests.transferBeforeShutdown()
+      ? (this.#access.beforeHandover?.()?.then(handOver) ?? handOver())
       : undefined;
     return futureOf(transfer?.then(stop) ?? stop(), this.#runner.clock);
   }

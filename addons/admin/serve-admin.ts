@@ -7,41 +7,57 @@ import { warnIfExposed } from './exposed-port.ts';
 import { PROTOCOL_HEADER } from './protocol/frames.ts';
 import { type RequestLimits, RequestServer } from './protocol/request-server.ts';
 import { AdminServer } from './requests/admin-server.ts';
-import type { AdminTarget } from './requests/request.ts';
+import type { AdminTarget, Handler } from './requests/request.ts';
 import { NodeMonitor } from './signals/monitor.ts';
 
 const MIB = 1024 * 1024;
+/** How many requests of other members a connection may start in one event loop iteration. */
+const PEER_REQUESTS_AT_ONCE = 64;
 const LIMITS: RequestLimits = {
   connections: 512,
   incompleteBytes: 64 * MIB,
-  // Start one request per event loop iteration, so that admin traffic cannot starve Raft.
-  startedAtOnce: 1,
+  startedAtOnce: PEER_REQUESTS_AT_ONCE,
   pendingRequests: 128,
   pendingRequestBytes: 4 * MIB,
 };
 
+/** More requests for the port of the admin API. */
+export interface Extension {
+  readonly limits: Partial<RequestLimits>;
+  /** Returns the handlers. Not called if the transport has already closed. */
+  start(target: AdminTarget): Handler[];
+  /** Called when the transport closes. The port stays open until it resolves. */
+  close(): Promise<void>;
+}
+
 /** Serves the admin API on the Raft port of a node that is not a replica. */
-export function adminProtocol(target: Omit<AdminTarget, 'dialer'>): Protocol {
+export function adminProtocol(target: Omit<AdminTarget, 'dialer'>, more?: Extension): Protocol {
   return {
     header: PROTOCOL_HEADER,
     serve(layer, raft) {
       warnIfExposed(layer, target.logger);
-      const admin = new AdminServer({
-        ...target,
-        dialer: { requests: layer.dial, raft: raft.dial },
-      });
+      const served = { ...target, dialer: { requests: layer.dial, raft: raft.dial } };
+      const handlers = more?.start(served) ?? [];
+      const admin = new AdminServer(served, handlers);
+      const isPeerRequest = (kind: number) =>
+        handlers.some((handler) => handler.kind === kind && handler.permission === 'peer');
       const server = new RequestServer({
         layer,
         clock: target.clock,
         logger: target.logger,
-        limits: LIMITS,
+        limits: { ...LIMITS, ...more?.limits },
+        // Start one admin request per iteration, so that admin traffic cannot starve Raft.
+        startCost: (kind) => (isPeerRequest(kind) ? 1 : PEER_REQUESTS_AT_ONCE),
         maxRequestBytes: (kind) => admin.maxRequestBytes(kind),
         screen: (kind, sizeBytes, stream) => admin.screen(kind, sizeBytes, stream),
         handle: (kind, body, stream) => admin.handle(kind, body, stream),
       });
       return {
         closeConnections: () => server.closeConnections(),
-        close: async () => void (await Promise.all([server.close(), admin.close()])),
+        async close() {
+          if (more !== undefined) await more.close();
+          await Promise.all([server.close(), admin.close()]);
+        },
       };
     },
   };
@@ -49,7 +65,7 @@ export function adminProtocol(target: Omit<AdminTarget, 'dialer'>): Protocol {
 
 /**
  * Enables the admin API, health gauges and state-change logging until the node stops. Call it right
- * after `newRaft`; replicas do this automatically. No Go equivalent.
+ * after `newRaft`; replicas and `serveCluster` do this automatically. No Go equivalent.
  *
  * - The Raft port accepts requests from the `quorate` CLI; see SECURITY.md for access control.
  *   `QUORATE_ADMIN_TOKEN` is read once, during this call. The API requires a `NetworkTransport`:
@@ -80,6 +96,11 @@ export function adminProtocol(target: Omit<AdminTarget, 'dialer'>): Protocol {
  * ```
  */
 export function serveAdmin(raft: Raft): void {
+  serveAdminWith(raft);
+}
+
+/** Does what {@link serveAdmin} does, and also serves the requests of an extension. */
+export function serveAdminWith(raft: Raft, more?: Extension): void {
   if (!Raft.is(raft)) throwInvalid('raft', 'the node that newRaft() resolves with', raft);
   const { config, logs, snaps: snapshots, trans: transport } = raft.access.dependencies;
   const logger = loggerOf(config);
@@ -94,5 +115,5 @@ export function serveAdmin(raft: Raft): void {
     progress: () => monitor.progress(),
     raft: () => raft,
   };
-  transport.share(adminProtocol({ ...node, logs, snapshots, transport, logger, clock }));
+  transport.share(adminProtocol({ ...node, logs, snapshots, transport, logger, clock }, more));
 }

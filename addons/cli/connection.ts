@@ -214,9 +214,11 @@ export class Connection {
     timeoutMs: number,
   ): Promise<Result> {
     const encoded = { kind: request.kind, body: encodeBody(params), timeoutMs };
-    const body = await this.#send(route, this.#clients[request.permission], encoded).catch(
-      rethrowAsOneLine,
-    );
+    const body = await this.#send(
+      route,
+      this.#clients[request.permission === 'status' ? 'status' : 'admin'],
+      encoded,
+    ).catch(rethrowAsOneLine);
     return decodeBody(request.name, body, request.readResult);
   }
 

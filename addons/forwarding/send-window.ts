@@ -98,6 +98,7 @@ export class SendWindow<Item extends WindowItem> {
 
   /** Drops the settled commands at the front of the queue. */
   dropSettled(): void {
+    while (this.#urgent.at(0)?.isSettled === true) this.#urgent.shift();
     while (this.#waiting.at(0)?.isSettled === true) this.#shiftWaiting();
   }
 

@@ -1,6 +1,5 @@
 import { checkMethods } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
-import { checkComponents } from '../arguments.ts';
 import type { Configuration } from '../configuration.ts';
 import { asError } from '../errors.ts';
 import { declareCapabilities } from '../fsm-capabilities.ts';
@@ -164,14 +163,14 @@ export interface TypedApplyFuture<Response> extends IndexFuture<Response> {
  * A wrapper around a node that accepts typed commands. Create one with {@link typed}. No Go
  * equivalent.
  */
-export class TypedRaft<Command, Response> {
+export class TypedRaft<Command, Response, Node extends Pick<RaftNode, 'apply'> = RaftNode> {
   /** The underlying node, for all other operations. */
-  readonly raft: RaftNode;
+  readonly raft: Node;
   readonly #fsm: Pick<TypedFSM<Command, unknown>, 'encode'>;
 
   /** @internal Use {@link typed}. */
-  constructor(raft: RaftNode, fsm: Pick<TypedFSM<Command, unknown>, 'encode'>) {
-    checkComponents({ raft });
+  constructor(raft: Node, fsm: Pick<TypedFSM<Command, unknown>, 'encode'>) {
+    checkMethods('raft', raft, ['apply', 'readIndex']);
     checkMethods('fsm', fsm, ['encode']);
     this.raft = raft;
     this.#fsm = fsm;
@@ -198,12 +197,12 @@ export class TypedRaft<Command, Response> {
  * Wraps a node to accept typed commands: `await typed(raft, fsm).apply({ op: 'set', key })`.
  * No Go equivalent.
  *
- * @param raft the node
+ * @param raft the node, or the result of `serveCluster` to apply commands from any server
  * @param fsm the state machine that this node was started with; see {@link typedFSM}
  */
-export function typed<Command, Response, Item>(
-  raft: RaftNode,
+export function typed<Command, Response, Item, Node extends Pick<RaftNode, 'apply'> = RaftNode>(
+  raft: Node,
   fsm: TypedFSM<Command, Response, Item> | TypedDurableFSM<Command, Response, Item>,
-): TypedRaft<Command, Response> {
+): TypedRaft<Command, Response, Node> {
   return new TypedRaft(raft, fsm);
 }

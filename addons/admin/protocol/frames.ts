@@ -15,8 +15,27 @@ export const FIRST_ADMIN_KIND = 32;
  */
 export const PROTOCOL_VERSION = 4;
 
-/** Response frame kinds. */
-export const ResponseKind = Object.freeze({ Result: 0, Error: 255 } as const);
+/** Response frame kinds. Any number of `Part` frames may precede a `Result`. */
+export const ResponseKind = Object.freeze({ Result: 0, Part: 1, Error: 255 } as const);
+
+/** A result that may be too large for one frame. The client receives the array of its parts. */
+export class MultipartResult {
+  readonly parts: readonly unknown[];
+
+  /** @param parts at least one, each within {@link MAX_RESPONSE_BYTES} */
+  constructor(parts: readonly unknown[]) {
+    this.parts = parts;
+  }
+}
+
+/** A byte string that is sent without being copied or joined. Do not modify its chunks. */
+export class ChunkedBytes {
+  readonly chunks: readonly Uint8Array[];
+
+  constructor(chunks: readonly Uint8Array[]) {
+    this.chunks = chunks;
+  }
+}
 
 /** The ID of a progress frame, which a server sends during a slow request. No request has it. */
 export const PROGRESS_ID = 0;
@@ -43,6 +62,9 @@ type FrameScreen = (kind: number, sizeBytes: number) => Error | undefined;
 
 const HEADER_BYTES = 9;
 const LENGTH_PREFIX_BYTES = 4;
+/** The msgpack type of a byte string whose length takes four bytes. */
+const BIN32 = 0xc6;
+const BIN32_HEADER_BYTES = 5;
 /** "HTTP" in ASCII: the start of an HTTP response. */
 const HTTP = 0x48_54_54_50;
 /**
@@ -61,16 +83,39 @@ export function truncateErrorText(text: string): string {
   return text.length > MAX_ERROR_LENGTH ? `${beginning}...` : beginning;
 }
 
-/** Encodes a frame: remaining length (4 bytes), ID (4), kind (1), body. */
-export function encodeFrame({ id, kind, body }: Frame): Uint8Array {
-  const content = writeValue(body, BODY_LIMITS);
+/** Returns the header, followed by `content`. Another `restBytes` complete the frame. */
+function withHeader({ id, kind }: Frame, content: Uint8Array, restBytes: number): Uint8Array {
   const bytes = new Uint8Array(HEADER_BYTES + content.length);
   const head = new DataView(bytes.buffer);
-  head.setUint32(0, bytes.length - LENGTH_PREFIX_BYTES);
+  head.setUint32(0, bytes.length + restBytes - LENGTH_PREFIX_BYTES);
   head.setUint32(4, id);
   head.setUint8(8, kind);
   bytes.set(content, HEADER_BYTES);
   return bytes;
+}
+
+/** Encodes a frame: remaining length (4 bytes), ID (4), kind (1), body. */
+export function encodeFrame(frame: Frame): Uint8Array {
+  return withHeader(frame, writeValue(frame.body, BODY_LIMITS), 0);
+}
+
+/** Like {@link encodeFrame}, but the body may also be {@link ChunkedBytes}. */
+export function encodeChunks(frame: Frame): Uint8Array[] {
+  if (!(frame.body instanceof ChunkedBytes)) return [encodeFrame(frame)];
+  const { chunks } = frame.body;
+  const size = chunks.reduce((sum, { length }) => sum + length, 0);
+  const type = Uint8Array.of(BIN32, size >>> 24, size >>> 16, size >>> 8, size);
+  return [withHeader(frame, type, size), ...chunks];
+}
+
+/** Decodes a body. A long byte string is a view of `bytes`, which its reader copies from. */
+function decodeContent(bytes: Uint8Array): unknown {
+  const { buffer, byteOffset } = bytes;
+  const size = bytes.length - BIN32_HEADER_BYTES;
+  const isBytes =
+    bytes[0] === BIN32 && size >= 0 && new DataView(buffer, byteOffset).getUint32(1) === size;
+  if (!isBytes) return readValue(bytes, BODY_LIMITS);
+  return new Uint8Array(buffer, byteOffset + BIN32_HEADER_BYTES, size);
 }
 
 /** Reassembles frames from a byte stream. */
@@ -117,7 +162,7 @@ export class FrameReader {
   #takeBody(bodyBytes: number): unknown {
     const bytes = this.#buffer.takeBytes(bodyBytes);
     if (this.#buffer.length < bodyBytes) this.#copyRest();
-    return readValue(bytes, BODY_LIMITS);
+    return decodeContent(bytes);
   }
 
   /** Drops the buffered part of a body. Returns true once all of it has been dropped. */

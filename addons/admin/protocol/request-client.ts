@@ -6,7 +6,7 @@ import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import type { StreamConnection, StreamHandler, StreamLayer } from '../../../transport/index.ts';
 import {
-  encodeFrame,
+  encodeChunks,
   type Frame,
   FrameReader,
   LARGE_REQUEST_BYTES,
@@ -37,6 +37,8 @@ interface PendingRequest {
   readonly backlogBytes: number;
   /** When the timeout started, or last restarted. */
   startMs: number;
+  /** The parts received so far; `null` unless the result may have several. */
+  readonly parts: unknown[] | null;
 }
 
 /** Returns the time to allow for a transfer, rounded down so that a small request gets none. */
@@ -50,6 +52,7 @@ class OutboundConnection implements StreamHandler {
   readonly #stream: StreamConnection;
   readonly #clock: Clock;
   readonly #introductionKind: number | undefined;
+  readonly #multipart: RequestClientOptions['multipart'];
   readonly #noResponseHint: string;
   readonly #frames = new FrameReader(() => MAX_RESPONSE_BYTES);
   readonly #ended: () => void;
@@ -68,13 +71,14 @@ class OutboundConnection implements StreamHandler {
   constructor(
     address: ServerAddress,
     stream: StreamConnection,
-    { clock, introductionKind, noResponseHint = NO_RESPONSE_HINT }: RequestClientOptions,
+    { clock, introductionKind, multipart, noResponseHint = NO_RESPONSE_HINT }: RequestClientOptions,
     ended: () => void,
   ) {
     this.#address = address;
     this.#stream = stream;
     this.#clock = clock;
     this.#introductionKind = introductionKind;
+    this.#multipart = multipart;
     this.#noResponseHint = noResponseHint;
     this.#ended = ended;
     this.#openedMs = clock.monotonicMs();
@@ -102,20 +106,22 @@ class OutboundConnection implements StreamHandler {
     this.#lastID = (this.#lastID % MAX_ID) + 1;
     const response = newDeferred<unknown>();
     const id = this.#lastID;
-    const frame = encodeFrame({ id, kind, body });
+    const chunks = encodeChunks({ id, kind, body });
+    const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
     const limit = new DeadlineTimer(this.#clock, () => this.#handleTimeout(id, timeoutMs));
     limit.set(timeoutMs);
-    this.#pendingBytes += frame.length;
+    this.#pendingBytes += sizeBytes;
     this.#pending.set(id, {
       kind,
       response,
       limit,
       sentMs: nowMs,
-      sizeBytes: frame.length,
+      sizeBytes,
       backlogBytes: this.#pendingBytes,
       startMs: nowMs,
+      parts: kind === this.#multipart?.kind ? [] : null,
     });
-    if (!this.#stream.write(frame)) this.#congestedSinceMs ??= nowMs;
+    if (!this.#write(chunks)) this.#congestedSinceMs ??= nowMs;
     return response.promise;
   }
 
@@ -156,12 +162,26 @@ class OutboundConnection implements StreamHandler {
     this.destroy(new RaftError('ERR_CONNECTION_LOST', text, { cause: error }));
   }
 
+  /** Returns false on backpressure. */
+  #write(chunks: readonly Uint8Array[]): boolean {
+    const stream = this.#stream;
+    if (chunks.length > 1 && stream.writeMany !== undefined) return stream.writeMany(chunks);
+    let isWritable = true;
+    for (const chunk of chunks) isWritable = stream.write(chunk);
+    return isWritable;
+  }
+
   #handleResponse({ id, kind, body }: Frame): void {
     if (id === PROGRESS_ID) this.#lastProgressMs = this.#lastReceivedMs;
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
+    const { parts } = pending;
+    if (parts !== null && parts.push(body) > (this.#multipart?.maxParts ?? 0)) {
+      throw new RaftError('ERR_MALFORMED_MESSAGE', `${this.#address} sent too many parts`);
+    }
+    if (parts !== null && kind === ResponseKind.Part) return;
     this.#remove(id, pending);
-    if (kind === ResponseKind.Result) pending.response.resolve(body);
+    if (kind === ResponseKind.Result) pending.response.resolve(parts ?? body);
     else {
       const { code, message }: Record<string, unknown> = Object(body);
       const text = `${this.#address}: ${textOr('unknown error', message)}`;
@@ -230,6 +250,8 @@ export interface RequestClientOptions {
   readonly clock: Clock;
   /** The request kind that identifies a server. Its response closes an old idle connection. */
   readonly introductionKind?: number;
+  /** The request kind whose handler returns a `MultipartResult`. */
+  readonly multipart?: { readonly kind: number; readonly maxParts: number };
   /** Advice for a server that disconnects without responding. The default is for the CLI. */
   readonly noResponseHint?: string;
 }

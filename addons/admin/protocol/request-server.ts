@@ -16,6 +16,7 @@ import {
   encodeFrame,
   FrameReader,
   LARGE_REQUEST_BYTES,
+  MultipartResult,
   PROGRESS_ID,
   PROTOCOL_VERSION,
   type ReceivedFrame,
@@ -69,7 +70,17 @@ export interface RequestServerOptions {
     stream: StreamConnection,
   ) => Error | undefined;
   readonly limits: RequestLimits;
+  /** How much of {@link RequestLimits.startedAtOnce} a request of a kind uses. Default: 1. */
+  readonly startCost?: (kind: number) => number;
   readonly handle: RequestHandler;
+}
+
+function encodeResult(id: number, result: unknown): Uint8Array[] {
+  const parts = result instanceof MultipartResult ? result.parts : [result ?? null];
+  return parts.map((body, index) => {
+    const kind = index === parts.length - 1 ? ResponseKind.Result : ResponseKind.Part;
+    return encodeFrame({ id, kind, body });
+  });
 }
 
 /** Serves one connection. Responses may be sent out of order. */
@@ -158,8 +169,8 @@ class InboundConnection implements StreamHandler, LimitedConnection {
         const { value: frame } = frames.next();
         if (frame === undefined) break;
         void this.#respond(frame);
-        started += 1;
-        if (started === startedAtOnce) this.#continueNextTurn();
+        started += this.#options.startCost?.(frame.kind) ?? 1;
+        if (started >= startedAtOnce) this.#continueNextTurn();
       }
     } catch (error) {
       this.#closeWithWarning(asError(error));
@@ -235,28 +246,28 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     this.#inFlight += 1;
     const costBytes = sizeBytes + (Array.isArray(body) ? body.length * ITEM_OVERHEAD_BYTES : 0);
     this.#inFlightBytes += costBytes;
-    let response: Uint8Array;
+    let response: Uint8Array[];
     try {
       const result = await (rejection === undefined
         ? this.#options.handle(kind, body, this.#stream)
         : Promise.reject(rejection));
-      response = encodeFrame({ id, kind: ResponseKind.Result, body: result ?? null });
+      response = encodeResult(id, result);
     } catch (thrown) {
       const error = asError(thrown);
       const failure = {
         code: truncateErrorText(codeOf(error) || 'ERR_REMOTE'),
         message: truncateErrorText(error.message),
       };
-      response = encodeFrame({ id, kind: ResponseKind.Error, body: failure });
+      response = [encodeFrame({ id, kind: ResponseKind.Error, body: failure })];
     }
     this.#inFlight -= 1;
     this.#inFlightBytes -= costBytes;
-    if (!this.#isClosed) this.#write(response);
+    if (!this.#isClosed) this.#write(...response);
   }
 
-  #write(frame: Uint8Array): void {
+  #write(...frames: Uint8Array[]): void {
     this.#hasWritten = true;
-    if (!this.#stream.write(frame)) this.#isCongested = true;
+    for (const frame of frames) if (!this.#stream.write(frame)) this.#isCongested = true;
     this.#updateFlowControl();
   }
 

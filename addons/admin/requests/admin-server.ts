@@ -1,6 +1,7 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import type { StreamConnection } from '../../../transport/index.ts';
+import { isReader } from '../../../transport/portable.ts';
 import { Comparisons } from '../compare/comparisons.ts';
 import { backupHandlers, takeSnapshotHandler } from './backup.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
@@ -33,7 +34,7 @@ export class AdminServer {
   readonly #healthChecker: HealthChecker;
   readonly #comparisons: Comparisons;
 
-  /** @param overrides replica-specific handlers, which override the defaults of the same kind */
+  /** @param overrides more handlers, which override the defaults of the same kind */
   constructor(target: AdminTarget, overrides: readonly Handler[] = []) {
     this.#target = target;
     this.#comparisons = new Comparisons(target.clock);
@@ -73,6 +74,7 @@ export class AdminServer {
    */
   screen(kind: number, sizeBytes: number, stream: StreamConnection): Error | undefined {
     if (sizeBytes <= MAX_STATUS_BYTES) return undefined;
+    if (this.#handlers.get(kind)?.permission === 'peer' && !isReader(stream)) return undefined;
     if (this.#authorizer.identifyCaller(stream).permission === 'admin') return undefined;
     return this.#authorizer.permissionError(this.#handlers.get(kind)?.name ?? 'relay', stream);
   }
@@ -109,10 +111,13 @@ export class AdminServer {
       const text = `unknown request kind ${kind}: this server is ${what}`;
       throw new RaftError('ERR_MALFORMED_MESSAGE', text);
     }
-    if (handler.permission === 'admin' && caller.permission !== 'admin') {
-      throw this.#authorizer.permissionError(handler.name, stream);
-    }
-    return handler.handle(body, { name: caller.name, permission: caller.permission });
+    const { name, permission } = caller;
+    const isAllowed =
+      handler.permission === 'status' ||
+      permission === 'admin' ||
+      (handler.permission === 'peer' && !isReader(stream));
+    if (!isAllowed) throw this.#authorizer.permissionError(handler.name, stream);
+    return handler.handle(body, { name, permission, disconnected: stream.closed });
   }
 
   #relayRequest(body: unknown, stream: StreamConnection): Promise<Uint8Array> {
@@ -127,7 +132,7 @@ export class AdminServer {
   }
 
   /** Dispatches only to local handlers, so a request is never relayed twice. */
-  #handleRelayed(body: unknown, stream: StreamConnection): Promise<Uint8Array> {
+  #handleRelayed(body: unknown, stream: StreamConnection): Promise<unknown> {
     const request = decodeBody('relayed request', body, readRelayed);
     const maxBytes = this.maxRequestBytes(request.kind);
     if (request.body.length > maxBytes) {

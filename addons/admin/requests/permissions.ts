@@ -8,7 +8,7 @@ import type { Caller } from './request.ts';
 import { newChallenge, verifyProof } from './token.ts';
 
 /** A caller and its authentication state. */
-export interface KnownCaller extends Caller {
+export interface KnownCaller extends Pick<Caller, 'name' | 'permission'> {
   /** True if the caller authenticated with the token on this connection. */
   readonly hasToken: boolean;
 }

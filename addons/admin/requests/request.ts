@@ -5,6 +5,7 @@ import type { Clock } from '../../../internal/time/clock.ts';
 import type { Validator } from '../../../internal/validators.ts';
 import type { AdminStatus } from '../admin-status.ts';
 import type { Progress, ReplicaHealthCheck } from '../diagnosis/health-check.ts';
+import type { MultipartResult } from '../protocol/frames.ts';
 import type { Dialer } from './admin-client.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 
@@ -19,7 +20,8 @@ export interface AdminRequest<Params, Result> {
   readonly kind: number;
   /** For logs and errors. */
   readonly name: string;
-  readonly permission: Permission;
+  /** `peer` admits every caller that may send Raft's own requests to this port. */
+  readonly permission: Permission | 'peer';
   /** The request size limit, in bytes. Default: 4096. */
   readonly maxBytes?: number;
   readonly readParams: Validator<Params>;
@@ -65,12 +67,14 @@ export interface Caller {
   /** For the log: the remote address, and the name in its certificate. */
   readonly name: string;
   readonly permission: Permission;
+  /** Resolves when the caller's connection has closed. The same object for all its requests. */
+  readonly disconnected: Promise<void>;
 }
 
 /** Handles one kind of request. */
 export interface Handler extends Pick<AdminRequest<never, never>, 'kind' | 'name' | 'permission'> {
   readonly maxBytes?: number;
-  handle(body: unknown, caller: Caller): Promise<Uint8Array>;
+  handle(body: unknown, caller: Caller): Promise<Uint8Array | MultipartResult>;
 }
 
 /**

@@ -30,7 +30,11 @@ it.each([
   ];
   const [handler] = statusHandlers({ status: () => ({ ...EMPTY_STATUS, failure, followers }) });
   const secretsFor = async (permission: 'status' | 'admin') => {
-    const body = await handler?.handle(encodeBody(null), { name: '', permission });
+    const body = await handler?.handle(encodeBody(null), {
+      name: '',
+      permission,
+      disconnected: Promise.resolve(),
+    });
     return JSON.stringify(decodeBody('status', body, STATUS.readResult)).split('secret').length - 1;
   };
   expect([await secretsFor('status'), await secretsFor('admin')]).toEqual([0, 2]);

@@ -70,7 +70,8 @@ export class NodeMonitor {
   watch(node: Raft): void {
     if (watched.has(node)) {
       const text =
-        'the admin API is already set up for this node, by serveAdmin() or by its replica';
+        'the admin API is already set up for this node, by serveAdmin(), by its replica, or by ' +
+        'serveCluster(), which takes the place of serveAdmin()';
       throw invalidArgument(text);
     }
     watched.add(node);

@@ -1,0 +1,99 @@
+/** Requests on a connection of their own. */
+
+import type { ServerAddress, ServerID } from '../../index.ts';
+import { onAbort } from '../../internal/abort.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { asError, hasCode } from '../../raft/internal.ts';
+import { AdminClient } from '../admin/requests/admin-client.ts';
+import { decodeBody, encodeBody } from '../admin/requests/bodies.ts';
+import type { AdminRequest } from '../admin/requests/request.ts';
+import type { LocalServer } from './local-server.ts';
+import { IDENTIFY, type Identity, REQUEST_TIMEOUT_MS } from './requests.ts';
+
+/** The timeout of requests that a server answers immediately. */
+const IDENTIFY_TIMEOUT_MS = 2000;
+
+/** A server that speaks Raft, but not the requests of a cluster. */
+export class UnsupportedServerError extends RaftError {
+  /** Empty if the server did not tell. */
+  readonly serverID: ServerID;
+
+  constructor(serverID: ServerID, address: ServerAddress) {
+    const who = `${serverID || 'the server'} at ${address}`;
+    super('ERR_UNSUPPORTED_PROTOCOL', `${who} is a Go server, or has not called serveCluster()`);
+    this.serverID = serverID;
+  }
+}
+
+/** Runs `use` with a new client, which closes when it returns or `signal` is aborted. */
+async function withClient<T>(
+  { dialer, clock, token }: LocalServer,
+  signal: AbortSignal,
+  use: (client: AdminClient) => Promise<T>,
+): Promise<T> {
+  signal.throwIfAborted();
+  const client = new AdminClient(dialer, clock, token);
+  const stopListening = onAbort(signal, () => void client.close());
+  try {
+    return await use(client);
+  } finally {
+    stopListening();
+    void client.close();
+  }
+}
+
+/**
+ * Sends a request that is safe to repeat, and throws {@link UnsupportedServerError} if the server
+ * does not know it. A Go server just closes the connection, as a crashed one does, but it still
+ * answers a Raft probe.
+ */
+export async function detectingUnsupported<T>(
+  local: LocalServer,
+  address: ServerAddress,
+  signal: AbortSignal,
+  send: () => Promise<T>,
+): Promise<T> {
+  // A server that is restarting can also drop one request, and then answer a probe.
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await send();
+    } catch (error) {
+      const isUnknown = asError(error).message.includes('unknown request kind');
+      if (!isUnknown && !hasCode(error, 'ERR_CONNECTION_LOST')) throw error;
+      const probe = await withClient(local, signal, (client) =>
+        client.probe(address, IDENTIFY_TIMEOUT_MS),
+      ).catch(() => null);
+      if (!isUnknown && probe === null) throw error;
+      if (isUnknown || attempt === 2) throw new UnsupportedServerError(probe?.id ?? '', address);
+    }
+  }
+}
+
+/**
+ * Sends a request that is safe to repeat. It uses a new connection, because an old one may lead to
+ * the previous owner of a name.
+ */
+export function callOnce<Params, Result>(
+  local: LocalServer,
+  address: ServerAddress,
+  { kind, name, readResult }: AdminRequest<Params, Result>,
+  params: Params,
+  signal: AbortSignal,
+): Promise<Result> {
+  const timeoutMs = kind === IDENTIFY.kind ? IDENTIFY_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
+  const request = { kind, body: encodeBody(params), timeoutMs };
+  return detectingUnsupported(local, address, signal, () =>
+    withClient(local, signal, async (client) =>
+      decodeBody(name, await client.call(address, request), readResult),
+    ),
+  );
+}
+
+/** Asks who is at an address now. */
+export function identify(
+  local: LocalServer,
+  address: ServerAddress,
+  signal: AbortSignal,
+): Promise<Identity> {
+  return callOnce(local, address, IDENTIFY, null, signal);
+}

@@ -1,0 +1,12 @@
+/**
+ * Joins a Raft node to a cluster, and lets every server write and read. Call {@link serveCluster}
+ * in place of `serveAdmin`.
+ *
+ * @experimental
+ * @packageDocumentation
+ */
+
+export type { ClusterMember } from './cluster-member.ts';
+export type { JoinOptions } from './join.ts';
+export type { Seeds } from './seeds.ts';
+export { serveCluster } from './serve-cluster.ts';

@@ -1,0 +1,109 @@
+/** The joining server's side of a join. */
+
+import type { Future, LeaderInfo, ServerAddress, TimeoutOptions } from '../../index.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { assertArray, assertBoolean } from '../../internal/validators.ts';
+import { asError, hasCode, parseTimeout } from '../../raft/internal.ts';
+import { admit, isJoined, listsJoiner } from './admit.ts';
+import { callOnce, identify, UnsupportedServerError } from './call-once.ts';
+import { keepTrying } from './keep-trying.ts';
+import { dialAddress, type LocalServer } from './local-server.ts';
+import { IS_JOINED, JOIN, type JoinRequest } from './requests.ts';
+import { readSeeds, type Seeds } from './seeds.ts';
+
+/** Options for {@link ClusterMember.join}. It has no timeout by default. */
+export interface JoinOptions extends TimeoutOptions {
+  /**
+   * Does not ask for a vote, although a voter at the same address keeps its own. Otherwise, even a
+   * server that an operator has demoted is promoted. Default: false.
+   */
+  readonly nonvoter?: boolean | undefined;
+  /**
+   * Lets a new server remove the member that is listed at its address, as after a lost disk. A
+   * server that starts with a wrong data path then evicts its intact self. Default: false, which
+   * waits, and logs the command that removes the member.
+   */
+  readonly replace?: boolean | undefined;
+}
+
+type Wish = Omit<JoinRequest, 'id' | 'clusterID'>;
+type Leader = LeaderInfo & { readonly clusterID: string };
+
+/**
+ * Returns the leader that this server hears from as a member. A non-member may be hearing from the
+ * leader of its address's previous owner.
+ */
+function ownLeader({ raft, id }: LocalServer): Leader | null {
+  const leader = raft.leaderWithID();
+  const isMember = raft.status().members.some((member) => member.id === id);
+  return isMember && leader.address !== '' ? { ...leader, clusterID: raft.clusterID() } : null;
+}
+
+async function askSeed(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {
+  const { id, clusterID, leader } = await identify(local, seed, signal);
+  if (id === local.id) throw new Error(`${seed} has this server's ID`);
+  if (leader === null) throw new Error(`${seed} knows no leader`);
+  if ([clusterID, ''].includes(local.raft.clusterID())) return { ...leader, clusterID };
+  throw new Error(`${seed} belongs to another cluster`);
+}
+
+/** Never dials the stored configuration: in a copied directory, it leads to the original cluster. */
+async function askSeeds(local: LocalServer, seeds: ServerAddress[], signal: AbortSignal) {
+  const others = seeds.filter((seed) => seed !== local.address);
+  try {
+    return await Promise.any(others.map((seed) => askSeed(local, seed, signal)));
+  } catch (thrown) {
+    const errors = assertArray('errors', Object(thrown).errors).map(asError);
+    const invalid = errors.find((error) => hasCode(error, 'ERR_INVALID_ADDRESS'));
+    const isUnsupported = errors.some((error) => error instanceof UnsupportedServerError);
+    const reasons = errors.map(({ message }) => message).join('; ');
+    const text = `found no leader: ${reasons || 'the seeds name no other server'}`;
+    throw (
+      invalid ?? new RaftError(isUnsupported ? 'ERR_UNSUPPORTED_PROTOCOL' : 'ERR_NO_LEADER', text)
+    );
+  }
+}
+
+async function askLeader(local: LocalServer, leader: Leader, wish: Wish, signal: AbortSignal) {
+  const request = { id: leader.id, clusterID: leader.clusterID, ...wish };
+  const address = dialAddress(local, leader);
+  // Its own port would ask this server for the admin token.
+  const isHere = leader.id === local.id && leader.address === local.address;
+  const confirm = () =>
+    isHere ? isJoined(local, request) : callOnce(local, address, IS_JOINED, request, signal);
+  if (await confirm()) return;
+  signal.throwIfAborted();
+  await (isHere ? admit(local, request) : callOnce(local, address, JOIN, request, signal));
+  if (await confirm()) return;
+  throw new RaftError('ERR_CONFIGURATION_CHANGED', 'the configuration is not committed yet');
+}
+
+/** See `ClusterMember.join`. */
+export function join(local: LocalServer, given: Seeds, options: JoinOptions): Future<void> {
+  const seeds = readSeeds(given);
+  const { timeoutMs, signal } = parseTimeout(options, 'nonvoter', 'replace');
+  const wish = {
+    joiner: { id: local.id, address: local.address },
+    nonvoter: assertBoolean('nonvoter', options.nonvoter ?? false),
+    replace: assertBoolean('replace', options.replace ?? false),
+  };
+  return keepTrying(local, {
+    timeout: { timeout: timeoutMs, signal },
+    failure: 'this server did not join',
+    waiting: 'waiting to join the cluster',
+    finalCodes: ['ERR_REMOVED', 'ERR_ID_IN_USE'],
+    async attempt(ended) {
+      const known = ownLeader(local);
+      const leader = known ?? (await askSeeds(local, await seeds(), ended));
+      try {
+        await askLeader(local, leader, wish, ended);
+      } catch (error) {
+        if (!(error instanceof UnsupportedServerError)) throw error;
+        // Otherwise, no member could restart during a migration or a rolling upgrade.
+        if (known !== null && listsJoiner(local, wish)) return;
+        const remedy = 'Add this server on that leader, or transfer the leadership';
+        throw new RaftError(error.code, `the leader ${error.message}. ${remedy}`);
+      }
+    },
+  });
+}

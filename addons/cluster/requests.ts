@@ -1,0 +1,78 @@
+/** The requests between the servers of a cluster. None is ever passed on, so they cannot loop. */
+
+import { RaftError } from '../../internal/raft-error.ts';
+import {
+  assertBoolean,
+  assertIndex,
+  assertNonEmptyString,
+  assertString,
+  objectOf,
+  orNull,
+  type Validator,
+} from '../../internal/validators.ts';
+import { readNothing } from '../admin/requests/bodies.ts';
+import { type AdminRequest, adminRequest } from '../admin/requests/request.ts';
+import type { LocalServer } from './local-server.ts';
+
+/**
+ * How long a server may be silent. Never use a caller's timeout instead: a request that times out
+ * closes a silent connection, which would leave every write on it in doubt.
+ */
+export const REQUEST_TIMEOUT_MS = 10_000;
+/** How long the leader works on a step of a request, so that its response arrives in time. */
+export const LEADER_TIMEOUT_MS = 5000;
+
+function peerRequest<Params, Result>(
+  ...definition: [number, string, Validator<Params>, Validator<Result>]
+): AdminRequest<Params, Result> {
+  return { ...adminRequest(...definition), permission: 'peer' };
+}
+
+const addressee = { clusterID: assertString, id: assertString };
+const server = { id: assertNonEmptyString, address: assertNonEmptyString };
+
+/** Reads the server that a request is for. */
+export const readAddressee = objectOf(addressee);
+const readIdentity = objectOf({
+  ...server,
+  clusterID: assertString,
+  term: assertIndex,
+  lastIndex: assertIndex,
+  isInitializing: assertBoolean,
+  leader: orNull(objectOf({ id: assertString, address: assertString })),
+});
+const readJoin = objectOf({
+  ...addressee,
+  joiner: objectOf(server),
+  nonvoter: assertBoolean,
+  replace: assertBoolean,
+});
+
+/** The server that a request is for. */
+export type Addressee = ReturnType<typeof readAddressee>;
+/** The result of {@link IDENTIFY}. */
+export type Identity = ReturnType<typeof readIdentity>;
+/** The body of {@link IS_JOINED} and {@link JOIN}. */
+export type JoinRequest = ReturnType<typeof readJoin>;
+
+/** Shows that the leader accepts forwarded calls. Returns its `maxCommandSize`. */
+export const HELLO = peerRequest(70, 'forward', readAddressee, assertIndex);
+/** Applies a batch of commands; see `batch-format.ts`. */
+export const APPLY = { kind: 71, name: 'apply', permission: 'peer' } as const;
+/** Returns the index for a linearizable read. */
+export const READ_INDEX = peerRequest(72, 'read index', readAddressee, assertIndex);
+/** Changes nothing, so that a member can restart while the admin token is being replaced. */
+export const IS_JOINED = peerRequest(73, 'confirm membership', readJoin, assertBoolean);
+/** Makes the changes that {@link IS_JOINED} is waiting for. */
+export const JOIN = adminRequest(74, 'join', readJoin, readNothing);
+/** Asks any server who it is, and who leads. */
+export const IDENTIFY = peerRequest(75, 'identify', readNothing, readIdentity);
+
+/** Throws if a request was meant for another server or cluster that had this address. */
+export function assertAddressee({ raft, id }: LocalServer, to: Addressee): void {
+  const clusterID = raft.clusterID();
+  if (to.id === id && to.clusterID === clusterID) return;
+  const expected = `${to.id} of cluster ${to.clusterID || 'unknown'}`;
+  const text = `expected ${expected}, got ${id} of cluster ${clusterID || 'unknown'}`;
+  throw new RaftError('ERR_PEER_ID_MISMATCH', text);
+}

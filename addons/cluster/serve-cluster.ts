@@ -1,0 +1,131 @@
+import { errors, Raft } from '../../index.ts';
+import { throwInvalid } from '../../internal/checks.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { sleep } from '../../internal/time/wait.ts';
+import { clockOf, loggerOf } from '../../raft/internal.ts';
+import { canShare } from '../../transport/portable.ts';
+import type { Dialer } from '../admin/requests/admin-client.ts';
+import { tokenFromEnv } from '../admin/requests/token.ts';
+import { serveAdminWith } from '../admin/serve-admin.ts';
+import { readTimeout } from '../forwarding/call-timeout.ts';
+import { membershipHandlers } from './admit.ts';
+import type { ClusterMember } from './cluster-member.ts';
+import { init } from './init.ts';
+import { join } from './join.ts';
+import { LeaderRoute } from './leader-route.ts';
+import { LeaderService } from './leader-service.ts';
+import type { LocalServer } from './local-server.ts';
+import { Reader } from './reader.ts';
+import { Writer } from './writer.ts';
+
+/** Room for the partly received batches of all followers. */
+const INCOMPLETE_BYTES = 256 * 1024 * 1024;
+/** The limit for each wait of a shutdown. */
+const DRAIN_TIMEOUT_MS = 500;
+const DRAIN_INTERVAL_MS = 5;
+
+/** Waits briefly while `isBusy` holds. */
+async function drain({ clock }: LocalServer, isBusy: () => boolean): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + DRAIN_TIMEOUT_MS;
+  while (isBusy() && clock.monotonicMs() < deadlineMs) await sleep(clock, DRAIN_INTERVAL_MS);
+}
+
+/**
+ * Lets this server join a cluster, and write and read through its leader. Call it on every server,
+ * right after `newRaft`, in place of `serveAdmin`, which it includes. It works until the node stops.
+ * No Go equivalent.
+ *
+ * Whoever may send Raft's own requests to the port may forward. A join that changes the membership
+ * needs the permission of `quorate members add`: loopback, a member's certificate, or the same
+ * `QUORATE_ADMIN_TOKEN` on both servers.
+ *
+ * Throws `ERR_INVALID_ARGUMENT` if the node has no `NetworkTransport`, or if `serveAdmin` or
+ * `serveCluster` was already called for it.
+ *
+ * @example
+ * ```ts
+ * import { defaultConfig, newRaft } from 'quorate';
+ * import { serveCluster } from 'quorate/cluster';
+ * import { newInmemSnapshotStore } from 'quorate/snapshot';
+ * import { newInmemStore } from 'quorate/store';
+ * import { MockFSM } from 'quorate/testing';
+ * import { newTCPTransport } from 'quorate/transport';
+ *
+ * async function start(localID: string) {
+ *   const store = newInmemStore();
+ *   const transport = await newTCPTransport('127.0.0.1:0', null, 3, 10_000);
+ *   const config = { ...defaultConfig(), localID, logLevel: 'ERROR' as const };
+ *   const raft = await newRaft(config, new MockFSM(), store, store, newInmemSnapshotStore(), transport);
+ *   return { raft, cluster: serveCluster(raft), address: transport.localAddr() };
+ * }
+ *
+ * const [a, b] = [await start('a'), await start('b')];
+ * const seeds = [a.address, b.address];
+ * await a.cluster.init(seeds);
+ * await b.cluster.join(seeds);
+ * console.log(await b.cluster.apply(new Uint8Array([1]))); // b forwards it to a
+ * await b.raft.shutdown();
+ * await a.raft.shutdown();
+ * ```
+ * ```text
+ * 1
+ * ```
+ *
+ * @experimental
+ */
+export function serveCluster(raft: Raft): ClusterMember {
+  if (!Raft.is(raft)) throwInvalid('raft', 'the node that newRaft() resolves with', raft);
+  const { config, trans } = raft.access.dependencies;
+  if (!canShare(trans)) {
+    const text = 'serveCluster() needs a node with a NetworkTransport, as from newTCPTransport()';
+    throw new RaftError('ERR_INVALID_ARGUMENT', text);
+  }
+  const closing = new AbortController();
+  const dialer: { -readonly [Key in keyof Dialer]: Dialer[Key] } = {
+    requests: () => Promise.reject(new errors.ErrRaftShutdown()),
+  };
+  const { id, address } = raft.status();
+  const local: LocalServer = {
+    raft,
+    id,
+    address,
+    token: tokenFromEnv(),
+    clock: clockOf(config),
+    logger: loggerOf(config),
+    dialer,
+    closing: closing.signal,
+    initializing: 0,
+  };
+  const service = new LeaderService(local);
+  const stopAccepting = () => closing.abort(new errors.ErrRaftShutdown());
+  serveAdminWith(raft, {
+    limits: { incompleteBytes: INCOMPLETE_BYTES },
+    start(target) {
+      Object.assign(dialer, target.dialer);
+      return [...service.handlers(), ...membershipHandlers(local)];
+    },
+    async close() {
+      stopAccepting();
+      // A write could be on its way over any connection that this server closes. So followers close
+      // theirs, which they do when they learn of the next leader, if there is one.
+      if (service.hasFollowers) await sleep(local.clock, DRAIN_INTERVAL_MS);
+      await drain(local, () => route.isBusy || (service.hasFollowers && !route.ledLast));
+      await route.close(closing.signal.reason);
+    },
+  });
+  const route = new LeaderRoute(local);
+  const writer = new Writer(local, route, service);
+  const reader = new Reader(local, route);
+  raft.access.beforeHandover = () => {
+    stopAccepting();
+    // A former leader cannot report the outcome of the commands that it has not committed.
+    return service.isBusy ? drain(local, () => service.isBusy) : undefined;
+  };
+  void raft.stopped.then(stopAccepting);
+  return {
+    init: (seeds, timeout) => init(local, seeds, readTimeout(timeout)),
+    join: (seeds, options = {}) => join(local, seeds, options),
+    apply: (command, timeout) => writer.apply(command, readTimeout(timeout)),
+    readIndex: (timeout) => reader.readIndex(readTimeout(timeout)),
+  };
+}

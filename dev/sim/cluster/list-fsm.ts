@@ -1,0 +1,45 @@
+import { concatBytes, utf8, utf8ToString } from '../../../internal/bytes.ts';
+import type { CheckingFSM, FSMSnapshot } from '../../../raft/ports/fsm.ts';
+import type { Log } from '../../../raft/ports/log.ts';
+
+/** The only command that the FSM rejects. */
+export const INVALID_COMMAND = 'invalid';
+
+/** Returns the response to a command, given its position in the list, counted from 1. */
+export type Respond = (command: string, position: number) => unknown;
+
+/** A list of every applied command, without the spaces that pad it to a size. */
+export class ListFSM implements CheckingFSM {
+  applied: string[] = [];
+  readonly #respond: Respond;
+
+  constructor(respond: Respond = (_, position) => position) {
+    this.#respond = respond;
+  }
+
+  checkCommand(data: Uint8Array | null): void {
+    if (utf8ToString(data) === INVALID_COMMAND) throw new Error('no such command');
+  }
+
+  apply({ data }: Log): unknown {
+    const command = utf8ToString(data).trimEnd();
+    return this.#respond(command, this.applied.push(command));
+  }
+
+  snapshot(): FSMSnapshot {
+    const state = utf8(JSON.stringify(this.applied));
+    return {
+      async persist(sink) {
+        await sink.write(state);
+        await sink.close();
+      },
+      release() {},
+    };
+  }
+
+  async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of reader) chunks.push(Uint8Array.from(chunk));
+    this.applied = JSON.parse(utf8ToString(concatBytes(chunks)));
+  }
+}
