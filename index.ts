@@ -226,6 +226,7 @@ export { readConfigJSON, readPeersJSON } from './store/peers-json.ts';
  * - `ERR_INVALID_STORE_RESULT`: a store returned an invalid result
  * - `ERR_STORE_TIMEOUT`: a store call exceeded `diskTimeout`
  * - `ERR_STATE_CORRUPT`: the stored state is inconsistent
+ * - `ERR_SNAPSHOT_PATH`: `snaps` has a snapshot of another cluster, or one that this user may not read
  * - `ERR_DATABASE_MISMATCH`: the state machine's database does not match the log
  * - `ERR_STORE_FULL`: the state machine ran out of disk space while restoring its snapshot
  */

@@ -58,8 +58,8 @@ export class ClosingReader implements AsyncIterable<Uint8Array> {
   readonly #chunks: ReleasableReader;
   readonly #release: (() => Promise<void>) | undefined;
   #ending: Promise<void> | null = null;
-  /** True if `close()` came first, so the end of the iteration is not the end of the data. */
-  #isInterrupted = false;
+  /** True if the data ended before the reader was closed, left or failed. */
+  #isComplete = false;
 
   /**
    * @param release frees what `chunks` reads from. A generator cannot do that itself, because its
@@ -81,7 +81,6 @@ export class ClosingReader implements AsyncIterable<Uint8Array> {
   }
 
   close(): Promise<void> {
-    if (this.#ending === null) this.#isInterrupted = true;
     return this.#end();
   }
 
@@ -94,13 +93,14 @@ export class ClosingReader implements AsyncIterable<Uint8Array> {
       if (this.#ending === null) {
         const next = await this.#chunks[Symbol.asyncIterator]().next();
         if (next.done !== true) return next;
+        this.#isComplete ||= this.#ending === null;
       }
     } catch (error) {
       await this.#end();
       throw error;
     }
     await this.#end();
-    if (this.#isInterrupted) {
+    if (!this.#isComplete) {
       throw new RaftError(
         'ERR_SNAPSHOT_CLOSED',
         'the snapshot reader is closed: open the snapshot again',

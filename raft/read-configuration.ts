@@ -12,6 +12,7 @@ import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readIntactTerms } from './runtime/log/read-term-index.ts';
 import { dataLossError, findUsableLog } from './runtime/log/usable-log.ts';
 import { selfOf } from './runtime/shared/node-dependencies.ts';
+import { assertStoresOfOneCluster } from './runtime/snapshot/foreign-snapshots.ts';
 import { assertSnapshotAccess, skippedSnapshots } from './runtime/snapshot/restore-fsm.ts';
 import { readConfigurations } from './runtime/startup/startup.ts';
 
@@ -27,6 +28,7 @@ import { readConfigurations } from './runtime/startup/startup.ts';
  * @param trans decodes server addresses for protocol versions below 3
  * @returns the configuration, which is empty if the stores have none. Errors:
  * - `ERR_STATE_CORRUPT`: the log has a gap, or a required snapshot is unreadable or missing
+ * - `ERR_SNAPSHOT_PATH`: `snaps` has a snapshot of another cluster
  * - `ERR_INVALID_CONFIG`, or a store's own error
  */
 export async function getConfiguration(
@@ -49,6 +51,7 @@ async function readLatestConfiguration(
 ): Promise<Configuration> {
   validateConfig(conf);
   checkComponents({ logs, stable, snaps, trans });
+  await assertStoresOfOneCluster(stable, snaps);
   const [newest = null] = await snaps.list();
   const sources = { logs: new CheckedLogs(logs), self: selfOf(conf, trans) };
   const { terms: stored } = await readIntactTerms(sources.logs, newest);

@@ -1,14 +1,16 @@
 /** The worker thread's side of `newWorkerFSM`: turns requests into calls to the application's FSM. */
+
 import type { MessagePort } from 'node:worker_threads';
 import { assert } from '../internal/assert.ts';
 import { invalidArgument } from '../internal/checks.ts';
 import { fillYoungHeap } from '../internal/gc.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import { TimeSlices } from '../internal/time/time-slicer.ts';
-import { throwIfError } from '../raft/errors.ts';
 import { type FSM, type FSMSnapshot, isCheckingFSM } from '../raft/ports/fsm.ts';
 import type { CountingReader, RestoreReader, SnapshotSink } from '../raft/ports/snapshot.ts';
+import { LateCalls } from '../raft/runtime/shared/late-calls.ts';
 import { persistInto } from '../raft/runtime/snapshot/persist.ts';
+import { StateReader } from '../raft/runtime/snapshot/state-reader.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import { HostedFSM } from './hosted-fsm.ts';
 import {
@@ -41,46 +43,33 @@ function encodeResponse(response: unknown): EncodedValue {
   }
 }
 
-/** Passes a snapshot to an FSM method. Rejects if a read fails, even if the FSM ignores that. */
-async function readWith(
+/** Passes a snapshot to an FSM method; see {@link StateReader.readWith}. */
+function readWith(
   method: (reader: RestoreReader & CountingReader) => unknown,
-  { meta, port }: RestoreRequest,
+  { meta, sizeBytes, port }: RestoreRequest,
+  lateCalls?: LateCalls,
 ): Promise<void> {
-  const main = new StreamClient(port);
-  const failures: unknown[] = [];
-  let readBytes = 0;
-  let hasReturned = false;
-  async function* read(): AsyncGenerator<Uint8Array> {
-    for (;;) {
-      const chunk = await main.readChunk().catch((error: unknown) => {
-        // Nothing would handle the failure of a read that the FSM has abandoned.
-        if (hasReturned) return null;
-        failures.push(error);
-        throw error;
-      });
-      if (chunk === null) return;
-      readBytes += chunk.length;
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of main.read()) {
       fillYoungHeap(chunk.length);
       yield chunk;
     }
   }
-  const chunks = read();
-  try {
-    throwIfError(
-      await method({ meta, count: () => readBytes, [Symbol.asyncIterator]: () => chunks }),
-    );
-  } finally {
-    hasReturned = true;
-  }
-  if (failures.length > 0) throw failures[0];
+  const main = new StreamClient(port);
+  const reader = Object.assign(new StateReader(chunks(), sizeBytes), { meta });
+  return reader.readWith(() => method(reader), lateCalls);
 }
 
-async function persist(snapshot: FSMSnapshot, sinkID: string, port: MessagePort): Promise<void> {
+async function persist(
+  snapshot: FSMSnapshot,
+  sinkID: string,
+  port: MessagePort,
+  lateCalls: LateCalls,
+): Promise<void> {
   const main = new StreamClient(port);
   const output = new BufferedWriter((chunk) => main.write(chunk));
   const timer = setInterval(() => output.flushIfIdle(), IDLE_FLUSH_MS);
   const slices = new TimeSlices(systemClock);
-  let closed: Promise<void> | undefined;
   const sink: SnapshotSink = {
     id: () => sinkID,
     async write(chunk) {
@@ -89,17 +78,17 @@ async function persist(snapshot: FSMSnapshot, sinkID: string, port: MessagePort)
       if (slices.isDue) await slices.next();
       return writtenBytes;
     },
-    close: () => (closed = output.flush().then(() => main.closeSink())),
-    // `persistInto` then rejects, and the node cancels the store's sink.
+    // The node closes or cancels the store's sink, depending on the result of `persistInto`.
+    close: async () => {},
     cancel: async () => {},
   };
   try {
-    await persistInto(sink, snapshot);
+    await persistInto(sink, snapshot, undefined, undefined, lateCalls);
     await output.flush();
   } finally {
     clearInterval(timer);
     // Do not close the port under a call that `persist` has not awaited.
-    await Promise.allSettled([output.settled(), closed]);
+    await output.settled();
   }
 }
 
@@ -107,6 +96,7 @@ async function persist(snapshot: FSMSnapshot, sinkID: string, port: MessagePort)
 export class FSMServer {
   readonly #fsm: FSM;
   readonly #snapshots = new Map<number, FSMSnapshot>();
+  readonly #lateCalls = new LateCalls(systemClock);
   readonly #hosted: HostedFSM<EncodedValue>;
 
   constructor(fsm: FSM) {
@@ -118,6 +108,12 @@ export class FSMServer {
     }
     this.#fsm = fsm;
     this.#hosted = new HostedFSM(fsm, systemClock, encodeResponse);
+    // An uncaught error in this thread stops the node.
+    void this.#lateCalls.lateRead.then((error) =>
+      queueMicrotask(() => {
+        throw error;
+      }),
+    );
   }
 
   /** Resolves with the results of a request, or rejects with what the FSM has thrown. */
@@ -134,7 +130,9 @@ export class FSMServer {
         this.#snapshots.set(request.snapshotID, await hosted.snapshot());
         return [];
       case 'restore':
-        await hosted.restore(() => readWith((reader) => this.#fsm.restore(reader), request));
+        await hosted.restore(() =>
+          readWith((reader) => this.#fsm.restore(reader), request, this.#lateCalls),
+        );
         return [];
       case 'stop':
         hosted.stop();
@@ -181,7 +179,7 @@ export class FSMServer {
   async #persist({ snapshotID, sinkID, port }: HostRequest & { kind: 'persist' }) {
     const snapshot = this.#snapshots.get(snapshotID);
     assert(snapshot !== undefined, 'a snapshot is persisted before it is released');
-    await persist(snapshot, sinkID, port);
+    await persist(snapshot, sinkID, port, this.#lateCalls);
   }
 
   async #release(id: number): Promise<void> {

@@ -57,6 +57,8 @@ export type HostRequest =
 export interface RestoreRequest {
   readonly kind: 'restore' | 'checkRestore';
   readonly meta: RestoreReader['meta'];
+  /** The length of the snapshot, or null if it is unknown. */
+  readonly sizeBytes: number | null;
   readonly port: MessagePort;
 }
 
@@ -91,7 +93,7 @@ export interface BuildTask {
  * The exception is `progress`, which it sends at most once per second.
  */
 export type StreamRequest =
-  | { readonly kind: 'read' | 'readEntries' | 'closeSink' | 'progress' }
+  | { readonly kind: 'read' | 'readEntries' | 'progress' }
   | { readonly kind: 'write'; readonly chunk: Uint8Array };
 
 /** The next bytes of a read. `null` marks the end of the data, or acknowledges another request. */

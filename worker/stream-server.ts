@@ -79,9 +79,6 @@ export class StreamServer {
       case 'progress':
         this.#onProgress?.();
         return null;
-      case 'closeSink':
-        await this.#sink?.close();
-        return null;
     }
   }
 }

@@ -44,11 +44,6 @@ export class StreamClient {
     return this.#readAll({ kind: 'read' });
   }
 
-  /** Resolves with `null` at the end of the data. */
-  readChunk(): Promise<Uint8Array | null> {
-    return this.#request({ kind: 'read' });
-  }
-
   async *readEntries(): AsyncGenerator<Log[]> {
     for await (const bytes of this.#readAll({ kind: 'readEntries' })) {
       // Otherwise, the batches of a long log accumulate and count toward the memory limit.
@@ -60,10 +55,6 @@ export class StreamClient {
   async write(chunk: Uint8Array): Promise<void> {
     const copy = new Uint8Array(chunk);
     await this.#request({ kind: 'write', chunk: copy }, [copy.buffer]);
-  }
-
-  async closeSink(): Promise<void> {
-    await this.#request({ kind: 'closeSink' });
   }
 
   /** The main thread cannot see a build that replays a batch, or reads or writes a file. */

@@ -1,15 +1,18 @@
 /** The entry point of an FSM's worker thread. piscina calls the exported functions by name. */
+
 import { getPriority, setPriority } from 'node:os';
 import { platform } from 'node:process';
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '../internal/assert.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import { BatchApplyError } from '../raft/apply-failure.ts';
 import { asError, codeOf, hasCode } from '../raft/errors.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
 import { rebuildSnapshot } from '../raft/runtime/fsm/rebuild-snapshot.ts';
+import { LateCalls } from '../raft/runtime/shared/late-calls.ts';
 import { MemorySink, persistFSM } from '../raft/runtime/snapshot/persist.ts';
 import type { RestorableSnapshot } from '../raft/runtime/snapshot/restore-fsm.ts';
 import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
@@ -59,6 +62,9 @@ export const load: ThreadTasks['load'] = async (module) => {
   lowerPriority();
 };
 
+/** Shared by all builds, because they run the same code. */
+const lateCalls = new LateCalls(systemClock);
+
 export const build: ThreadTasks['build'] = async (task) => {
   assert(createFSM !== undefined, 'a build was requested before the FSM module was loaded');
   const main = new StreamClient(task.port);
@@ -75,7 +81,15 @@ export const build: ThreadTasks['build'] = async (task) => {
     const base = stored ?? initial;
     const entries = main.readEntries();
     const { signal, reportProgress: onProgress } = main;
-    await rebuildSnapshot(fsm, { base, entries, config: task.config, sink, signal, onProgress });
+    await rebuildSnapshot(fsm, {
+      base,
+      entries,
+      config: task.config,
+      sink,
+      signal,
+      onProgress,
+      lateCalls,
+    });
     return await storeOperation(() => sink.finish());
   } catch (thrown) {
     // An FSM that rejects the empty initial state may still restore every stored snapshot.

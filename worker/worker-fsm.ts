@@ -8,6 +8,7 @@ import { declareCapabilities } from '../raft/fsm-capabilities.ts';
 import type { BatchingFSM, FSM, FSMSnapshot } from '../raft/ports/fsm.ts';
 import type { Log } from '../raft/ports/log.ts';
 import type { RestoreReader } from '../raft/ports/snapshot.ts';
+import { StateReader } from '../raft/runtime/snapshot/state-reader.ts';
 import { parseWorkerFSMArguments, type WorkerFSMOptions } from './arguments.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import { FSMConnection } from './fsm-connection.ts';
@@ -104,12 +105,7 @@ class ForwardingFSM implements BatchingFSM {
   constructor(connection: FSMConnection, hasCheckRestore: boolean) {
     this.#connection = connection;
     if (!hasCheckRestore) return;
-    this.checkRestore = (reader) =>
-      this.#sendWithStreams({ reader }, (port) => ({
-        kind: 'checkRestore',
-        meta: reader.meta,
-        port,
-      }));
+    this.checkRestore = (reader) => this.#sendSnapshot('checkRestore', reader);
   }
 
   async apply(log: Log): Promise<unknown> {
@@ -129,23 +125,23 @@ class ForwardingFSM implements BatchingFSM {
     const snapshotID = this.#snapshotCount;
     await this.#connection.send({ kind: 'snapshot', snapshotID });
     return {
-      persist: (sink) =>
-        this.#sendWithStreams({ sink }, (port) => ({
+      persist: async (sink) => {
+        const sinkID = sink.id();
+        await this.#sendWithStreams({ sink }, (port) => ({
           kind: 'persist',
           snapshotID,
-          sinkID: sink.id(),
+          sinkID,
           port,
-        })),
+        }));
+        // The thread has already waited for late writes.
+        await sink.close();
+      },
       release: async () => void (await this.#connection.send({ kind: 'release', snapshotID })),
     };
   }
 
   restore(reader: RestoreReader): Promise<void> {
-    return this.#sendWithStreams({ reader }, (port) => ({
-      kind: 'restore',
-      meta: reader.meta,
-      port,
-    }));
+    return this.#sendSnapshot('restore', reader);
   }
 
   async call(name: unknown, ...parameters: readonly unknown[]): Promise<unknown> {
@@ -169,6 +165,12 @@ class ForwardingFSM implements BatchingFSM {
     const entries = packEntries(logs);
     const responses = await this.#connection.send({ kind, entries }, [entries.buffer]);
     return responses.map(decodeResponse);
+  }
+
+  #sendSnapshot(kind: 'restore' | 'checkRestore', reader: RestoreReader): Promise<void> {
+    const { meta } = reader;
+    const sizeBytes = StateReader.delegate(reader);
+    return this.#sendWithStreams({ reader }, (port) => ({ kind, meta, sizeBytes, port }));
   }
 
   async #sendWithStreams(

@@ -47,7 +47,8 @@ export interface FSM {
    * Replaces the entire state with the snapshot in `reader`. No other method runs concurrently, but
    * an earlier snapshot may still be persisting.
    *
-   * The restore fails if this method throws, rejects, returns an error, or swallows a read error.
+   * The restore fails if this method throws, rejects, returns an error, swallows a read error, or
+   * returns while it is still reading.
    * **A failure stops a running node**, because its state is then unknown. On restart, the node
    * restores the latest stored snapshot. To reject a snapshot and keep running, implement
    * {@link FSM.checkRestore}.
@@ -121,6 +122,10 @@ export interface FSMSnapshot {
    * snapshot fails if a write fails, or if this method throws, rejects, returns an error, or
    * cancels the open sink. `sink` is a proxy for the store's sink; after `shutdown()`, its writes
    * reject with `ErrRaftShutdown`.
+   *
+   * A write after this method has returned fails the snapshot if it is not yet stored, and every
+   * later one. To catch such a write, the node waits one second if the method leaves the sink open
+   * and has written nothing, or has not awaited a write.
    *
    * A returned promise is awaited, and any value but an error is ignored, so
    * `persist: (sink) => sink.write(bytes)` is enough. Go: `FSMSnapshot.Persist`.

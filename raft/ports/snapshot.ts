@@ -58,8 +58,8 @@ export interface SnapshotMeta {
  */
 export interface ClosableReader extends AsyncIterable<Uint8Array> {
   /**
-   * Releases the snapshot, after any read in progress. Idempotent, and never rejects. If the reader
-   * was still open, further reads reject with `ERR_SNAPSHOT_CLOSED`. Go: `io.Closer.Close`.
+   * Releases the snapshot, after any read in progress. Idempotent, and never rejects. If data was
+   * left unread, further reads reject with `ERR_SNAPSHOT_CLOSED`. Go: `io.Closer.Close`.
    */
   close(): Promise<void>;
   /** Closes the reader at the end of an `await using` block. */
@@ -105,6 +105,9 @@ export interface SnapshotSink {
    * Makes the snapshot durable and visible. Does nothing if the sink is already closed or
    * canceled. If it rejects, the store has either the whole snapshot or none of it. Go:
    * `SnapshotSink.Close`.
+   *
+   * In `FSMSnapshot.persist`, it only waits for the writes and rejects later ones. The node stores
+   * the snapshot once `persist` has succeeded.
    */
   close(): Promise<void>;
   /**
@@ -150,6 +153,9 @@ export const sinkStreams = sharedByCopies(
 /**
  * The snapshot that `FSM.restore` receives: its bytes, and its position in the log (§7). Go passes
  * only the bytes.
+ *
+ * A second loop continues where the first one stopped. A read that outlasts `restore` rejects with
+ * `ERR_SNAPSHOT_CLOSED`, and stops the node.
  *
  * @example
  * ```ts

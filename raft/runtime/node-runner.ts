@@ -37,6 +37,7 @@ import { DNSPrefetcher } from './replication/dns-prefetcher.ts';
 import { Outbound } from './replication/outbound.ts';
 import { PeerSenders } from './replication/peer-sender.ts';
 import type { NodeContext } from './shared/context.ts';
+import type { LateCalls } from './shared/late-calls.ts';
 import type { NodeDependencies } from './shared/node-dependencies.ts';
 import { InFlightEntries, PendingReplies } from './shared/pending-replies.ts';
 import { type Published, toPublished, withStepDown } from './shared/published.ts';
@@ -73,6 +74,7 @@ export class NodeRunner implements NodeContext {
   readonly peerFailures = new PeerFailures();
   readonly fsm: FsmLoop;
   readonly durable: DurableState | null;
+  readonly lateCalls: LateCalls;
   readonly snapshots: SnapshotLoop;
   readonly fullSnapshots: FullSnapshots | null;
   readonly requests: Requests;
@@ -114,6 +116,7 @@ export class NodeRunner implements NodeContext {
     const { node, telemetry, durable } = started;
     this.capabilities = started.capabilities;
     this.durable = durable;
+    this.lateCalls = started.lateCalls;
     this.#userDependencies = userDependencies;
     this.dependencies = { ...userDependencies, logs: new CheckedLogs(userDependencies.logs) };
     this.clock = clockOf(userDependencies.config);
@@ -183,6 +186,7 @@ export class NodeRunner implements NodeContext {
     const runner = new NodeRunner(userDependencies, started, owner);
     runner.#startLoops();
     runner.capabilities.thread?.onFailure((error) => runner.#threadFailed(error));
+    void runner.lateCalls.lateRead.then(runner.fail);
     if (userDependencies.config.restoreCommittedLogs === true) await runner.#awaitReplay();
     return runner;
   }

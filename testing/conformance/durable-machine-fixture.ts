@@ -11,6 +11,7 @@ import type { Position } from '../../raft/ports/durable-fsm.ts';
 import { checkSnapshot, type FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import { persistInto } from '../../raft/runtime/snapshot/persist.ts';
+import { StateReader } from '../../raft/runtime/snapshot/state-reader.ts';
 import { assertEqual } from './compare.ts';
 import type { Connect, Connection } from './durable-machine-factory.ts';
 
@@ -96,7 +97,11 @@ export class TestDatabase {
 
   /** `meanwhile` runs before the last chunk. */
   async stage({ snapshot }: State, meanwhile?: Action): Promise<void> {
-    throwIfError(await this.connection.fsm.stage(chunksOf(snapshot, meanwhile)));
+    throwIfError(
+      await this.connection.fsm.stage(
+        new StateReader(chunksOf(snapshot, meanwhile), snapshot.length),
+      ),
+    );
   }
 
   /** Swaps in the staged state at a new position, then verifies and returns the result. */

@@ -7,6 +7,7 @@ import type { FSM } from '../../ports/fsm.ts';
 import type { CountingReader, SnapshotSink } from '../../ports/snapshot.ts';
 import type { SnapshotBuild } from '../../ports/snapshot-builder.ts';
 import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
+import type { LateCalls } from '../shared/late-calls.ts';
 import { persistFSM, writeOnly } from '../snapshot/persist.ts';
 import { CountedReader, type RestorableSnapshot, restoreFsm } from '../snapshot/restore-fsm.ts';
 import { EntryApplier } from './entry-applier.ts';
@@ -15,6 +16,7 @@ import { EntryApplier } from './entry-applier.ts';
 interface Rebuild extends Omit<SnapshotBuild, 'base' | 'sink'> {
   readonly base: RestorableSnapshot | null;
   readonly sink: Pick<SnapshotSink, 'id' | 'write'>;
+  readonly lateCalls?: LateCalls;
 }
 
 /**
@@ -23,7 +25,7 @@ interface Rebuild extends Omit<SnapshotBuild, 'base' | 'sink'> {
  */
 export async function rebuildSnapshot(
   fsm: FSM,
-  { base, entries, config, sink, signal, onProgress }: Rebuild,
+  { base, entries, config, sink, signal, onProgress, lateCalls }: Rebuild,
   clock: Clock = systemClock,
 ): Promise<void> {
   if (base !== null) await restoreBase(fsm, base, clock, signal, onProgress);
@@ -54,7 +56,7 @@ export async function rebuildSnapshot(
     },
   });
   try {
-    await persistFSM(fsm, writeOnlySink, signal);
+    await persistFSM(fsm, writeOnlySink, signal, lateCalls);
   } catch (thrown) {
     // persist() may have replaced the store's error with its own.
     throw storeError ?? thrown;

@@ -6,6 +6,7 @@ import type { Entries } from '../log/entries.ts';
 import type { Watchdog } from '../log/watchdog.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
 import type { DurableState } from '../snapshot/durable-state.ts';
+import type { LateCalls } from './late-calls.ts';
 import type { NodeDependencies } from './node-dependencies.ts';
 import type { InFlightEntries, PendingReplies } from './pending-replies.ts';
 import type { Published } from './published.ts';
@@ -26,6 +27,7 @@ export interface NodeContext {
   readonly watchdog: Watchdog;
   /** `null` for a purely in-memory FSM. */
   readonly durable: DurableState | null;
+  readonly lateCalls: LateCalls;
   /** Resolves once the log is durable up to `index`. Returns undefined if it already is. */
   untilSynced(index: number): Promise<void> | undefined;
   readonly published: Published;

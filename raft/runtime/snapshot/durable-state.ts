@@ -11,7 +11,9 @@ import type { Database, Databases } from '../../durable/database.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotIdentity, SnapshotStore } from '../../ports/snapshot.ts';
+import type { LateCalls } from '../shared/late-calls.ts';
 import { SnapshotStream } from './snapshot-stream.ts';
+import { StateReader } from './state-reader.ts';
 
 /** A durable state machine call that takes longer than this logs a warning. */
 const SLOW_MS = 5000;
@@ -30,6 +32,7 @@ export class DurableState {
   onCheckpointDue: () => void = () => {};
   readonly #fsm: FSM;
   readonly #databases: Databases;
+  readonly #lateCalls: LateCalls | undefined;
   readonly #streams = new Set<SnapshotStream>();
   /** The in-memory part of the staged snapshot. */
   #staged: readonly Uint8Array[] = [];
@@ -41,7 +44,8 @@ export class DurableState {
   #swapped: { readonly id: string; checkpoints: number } | null = null;
   #isStopped = false;
 
-  private constructor(fsm: FSM, databases: Databases) {
+  private constructor(fsm: FSM, databases: Databases, lateCalls?: LateCalls) {
+    this.#lateCalls = lateCalls;
     this.#fsm = fsm;
     this.#databases = databases;
   }
@@ -52,6 +56,7 @@ export class DurableState {
     databases: Databases | null,
     clock: Clock,
     logger: Logger,
+    lateCalls?: LateCalls,
   ): DurableState | null {
     for (const database of databases?.all ?? []) {
       database.watch = (method, call) => {
@@ -60,7 +65,7 @@ export class DurableState {
         return call.finally(() => timer.cancel());
       };
     }
-    return databases && new DurableState(fsm, databases);
+    return databases && new DurableState(fsm, databases, lateCalls);
   }
 
   get databases(): readonly Database[] {
@@ -140,18 +145,26 @@ export class DurableState {
   /** Takes a full snapshot between two batches. A swap or shutdown aborts it. */
   async snapshot(isOutline = false): Promise<SnapshotStream> {
     const snapshot = checkSnapshot(await this.#databases.snapshot(isOutline));
-    const stream = new SnapshotStream(snapshot);
+    const stream = new SnapshotStream(snapshot, this.#lateCalls);
     this.#streams.add(stream);
     stream.whenEnded(() => this.#streams.delete(stream));
     return stream;
   }
 
   /** Builds new databases from a full snapshot without changing the live state. */
-  async stage(reader: AsyncIterable<Uint8Array>): Promise<void> {
+  stage(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#stage(reader, StateReader.delegate(reader));
+  }
+
+  async #stage(chunks: AsyncIterable<Uint8Array>, sizeBytes: number | null): Promise<void> {
     if (this.#isStopped) throw ErrRaftShutdown;
-    const staging = this.#databases.stage(this.#untilStopped(requireFullSnapshot(reader)));
-    this.#staging = staging;
-    this.#staged = await staging;
+    const reader = new StateReader(this.#untilStopped(requireFullSnapshot(chunks)), sizeBytes);
+    let staged: readonly Uint8Array[] = [];
+    this.#staging = reader.readWith(async () => {
+      staged = await this.#databases.stage(reader);
+    }, this.#lateCalls);
+    await this.#staging;
+    this.#staged = staged;
   }
 
   /** Yields the in-memory part of the staged snapshot, for `FSM.restore`. */
@@ -170,7 +183,7 @@ export class DurableState {
    */
   async load(reader: AsyncIterable<Uint8Array>): Promise<Positions | null> {
     const { positions, rest } = await readCheckpoint(reader);
-    if (positions === null) await this.stage(rest);
+    if (positions === null) await this.#stage(rest, StateReader.delegate(reader));
     await this.#fsm.restore(positions === null ? this.staged() : rest);
     return positions;
   }

@@ -7,6 +7,7 @@ import { asError, throwIfError } from '../../errors.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
 import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
+import type { LateCalls } from '../shared/late-calls.ts';
 import { SlicingWriter } from './slicing-writer.ts';
 
 function closedError(): RaftError {
@@ -21,20 +22,36 @@ class WriteTracker {
   #settled: Promise<unknown> = Promise.resolve();
   #failure: Error | null = null;
   #hasEnded = false;
+  #hasWritten = false;
+  /** The writes whose result the FSM cannot have seen yet. */
+  #unsettled = 0;
   /** The reject function of each pending write. */
   readonly #pending = new Set<(reason: unknown) => void>();
+
+  /** True if nothing was written, or a write is pending, as when `persist` lacks an `await`. */
+  get looksUnfinished(): boolean {
+    return !this.#hasWritten || this.#unsettled > 0;
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
 
   track(write: () => Promise<number>): Promise<number> {
     if (this.#hasEnded) {
       this.#failure ??= closedError();
       return Promise.reject(this.#failure);
     }
+    this.#hasWritten = true;
     const fail = (thrown: unknown): void => {
       this.#failure ??= asError(thrown);
     };
     try {
       const result = this.#interruptible(write());
-      const settled = result.catch(fail);
+      this.#unsettled += 1;
+      const settled = result.then(() => {
+        this.#unsettled -= 1;
+      }, fail);
       this.#settled = this.#settled.then(() => settled);
       return result;
     } catch (thrown) {
@@ -83,20 +100,27 @@ class WriteTracker {
  * sink or returns an error, as code ported from Go does. Otherwise the log would be compacted
  * without a complete snapshot, because `close()` of a canceled sink succeeds.
  *
+ * Only the caller closes `sink`, once this has resolved. The FSM's own `close()` just ends its
+ * writes, because it may run in the `finally` block of a `persist` that is about to throw.
+ *
  * @param signal once aborted, pending and later writes reject with its reason, which aborts a
  *   running `persist`. The caller must then cancel the sink.
  * @param onSinkCall receives the result of each write or close, before `persist` does
+ * @param lateCalls pass it if the snapshot will be stored or sent
  */
 export async function persistInto(
   sink: SnapshotSink,
   snapshot: FSMSnapshot,
   signal?: AbortSignal,
   onSinkCall?: (result: Promise<unknown>) => void,
+  lateCalls?: LateCalls,
 ): Promise<void> {
+  lateCalls?.throwIfAny();
   const ends: string[] = [];
   const writes = new WriteTracker();
   let closed: Promise<void> | null = null;
   let isOver = false;
+  let hasSucceeded = false;
   const writer = new SlicingWriter((chunk) => {
     if (signal?.aborted) return Promise.reject(signal.reason);
     // After `persist` has failed, the caller may close the sink's file.
@@ -108,18 +132,25 @@ export async function persistInto(
   // These methods are own properties, so the FSM can wrap the sink with spread or spy on it.
   const watched: SnapshotSink = {
     id: () => sink.id(),
-    write: (chunk) => writes.track(() => writer.write(chunk)),
+    write(chunk) {
+      const result = writes.track(() => writer.write(chunk));
+      if (!writes.hasEnded) return result;
+      if (hasSucceeded) lateCalls?.reportWrite(closedError());
+      // The snapshot fails with this error, so an unhandled one need not crash the process.
+      else result.catch(() => {});
+      return result;
+    },
     close() {
       ends.push('close');
-      closed ??= writes.end().then(() => sink.close());
+      closed ??= writes.end();
+      closed.catch(() => {});
       onSinkCall?.(closed);
       return closed;
     },
     cancel() {
       ends.push('cancel');
-      const cancel = () => sink.cancel();
-      // If close() was called first, wait for it to finish before canceling.
-      return closed === null ? cancel() : closed.then(cancel, cancel);
+      // As in Go, canceling a closed sink does nothing.
+      return closed === null ? sink.cancel() : closed.catch(() => {});
     },
   };
   Object.setPrototypeOf(watched, forwardTo(sink));
@@ -131,7 +162,14 @@ export async function persistInto(
       const text = 'persist() canceled the sink, but did not throw an error';
       throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);
     }
-    await (closed ?? writes.end());
+    if (closed === null && writes.looksUnfinished) lateCalls?.expect();
+    await writes.end();
+    await lateCalls?.wait(signal);
+    signal?.throwIfAborted();
+    lateCalls?.throwIfAny();
+    // A write may have arrived in the meantime.
+    await writes.end();
+    hasSucceeded = true;
   } finally {
     isOver = true;
     writes.seal();
@@ -199,10 +237,11 @@ export async function persistFSM(
   fsm: FSM,
   sink: SnapshotSink,
   signal?: AbortSignal,
+  lateCalls?: LateCalls,
 ): Promise<void> {
   const { snapshot } = await callSnapshot(fsm);
   try {
-    await persistInto(sink, snapshot, signal);
+    await persistInto(sink, snapshot, signal, undefined, lateCalls);
   } finally {
     await snapshot.release();
   }

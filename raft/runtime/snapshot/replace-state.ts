@@ -11,6 +11,7 @@ import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { NodeContext } from '../shared/context.ts';
+import { assertNoForeignSnapshots } from './foreign-snapshots.ts';
 import { checkRestore, type RestorableSnapshot, restoreFsm } from './restore-fsm.ts';
 
 /** The components that replace the state of an FSM. */
@@ -21,17 +22,17 @@ export interface ReplaceStateDeps {
 }
 
 /**
- * Returns an error if the store cannot finish writing the snapshot in `sink`, or the FSM cannot
- * read it. Returns null if the snapshot is valid, or if the sink is not readable until closed. Does
- * not change the live state.
+ * Returns an error if the store cannot finish writing the snapshot in `sink`, if the FSM cannot
+ * read it, or if another cluster has stored a snapshot during the copy. A sink that is not readable
+ * until closed is not validated. Does not change the live state.
  */
 export async function replacementError(
   context: NodeContext,
   sink: SnapshotSink,
 ): Promise<Error | null> {
-  if (!isReadableSnapshotSink(sink)) return null;
   try {
-    await checkRestorable(context, await readSink(context, sink));
+    if (isReadableSnapshotSink(sink)) await checkRestorable(context, await readSink(context, sink));
+    await context.watchdog.watchSnapshotStep('snapshot list', assertNoForeignSnapshots(context));
     return null;
   } catch (thrown) {
     return asError(thrown);

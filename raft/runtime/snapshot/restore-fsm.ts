@@ -3,10 +3,9 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import type { BlockStopwatch } from '../../../internal/time/block-stopwatch.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
-import { asError, hasCause, throwIfError, wrapError } from '../../errors.ts';
+import { asError, hasCause, wrapError } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';
 import {
-  type CountingReader,
   newestSnapshot,
   type OpenSnapshot,
   type ReadCloserWrapper,
@@ -17,7 +16,9 @@ import {
 } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
 import { silentTelemetry, type Telemetry } from '../metrics/telemetry.ts';
+import type { LateCalls } from '../shared/late-calls.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
+import { StateReader } from './state-reader.ts';
 
 /**
  * Returns the chunk as a plain `Uint8Array`, never a `Buffer` or a view into a larger buffer, so
@@ -28,69 +29,35 @@ function normalizeChunk(chunk: Uint8Array): Uint8Array {
   return chunk.length === buffer.byteLength ? new Uint8Array(buffer) : new Uint8Array(chunk);
 }
 
-/**
- * The stream from which an FSM reads its state. Counts bytes, and gives access to the store's own
- * stream.
- */
-export class CountedReader implements RestoreReader, CountingReader, ReadCloserWrapper {
+/** The reader that a node passes to its FSM. It gives access to the store's own stream. */
+export class CountedReader extends StateReader implements RestoreReader, ReadCloserWrapper {
   readonly meta: SnapshotEnd;
   readonly #held: ReleasableReader;
-  readonly #progress: SnapshotProgress;
-  readonly #signal: AbortSignal | undefined;
-  readonly #stopwatch: BlockStopwatch | undefined;
-  /** The first read that failed. */
-  failure: Error | null = null;
   onChunk: () => void = () => {};
 
   constructor(
-    { index, term }: SnapshotEnd,
+    { index, term, size }: SnapshotSummary,
     held: ReleasableReader,
     progress: SnapshotProgress,
-    signal?: AbortSignal,
-    stopwatch?: BlockStopwatch,
+    { signal, stopwatch }: ReadOptions,
   ) {
+    const next = async (): Promise<IteratorResult<Uint8Array>> => {
+      signal?.throwIfAborted();
+      stopwatch?.leave();
+      const read = await held[Symbol.asyncIterator]().next();
+      stopwatch?.enter();
+      if (read.done === true) return read;
+      progress.count(read.value.length);
+      this.onChunk();
+      return { done: false, value: normalizeChunk(read.value) };
+    };
+    super({ [Symbol.asyncIterator]: () => ({ next }) }, size);
     this.meta = { index, term };
-    this.#stopwatch = stopwatch;
-    this.#signal = signal;
     this.#held = held;
-    this.#progress = progress;
-  }
-
-  count(): number {
-    return this.#progress.readBytes;
   }
 
   wrappedReadCloser(): AsyncIterable<Uint8Array> {
     return this.#held.source;
-  }
-
-  [Symbol.asyncIterator](): AsyncIterableIterator<Uint8Array> {
-    const iterator = this.#held[Symbol.asyncIterator]();
-    return {
-      // Deno's node:stream/consumers requires an iterable iterator.
-      [Symbol.asyncIterator]() {
-        return this;
-      },
-      next: async () => {
-        try {
-          this.#signal?.throwIfAborted();
-          this.#stopwatch?.leave();
-          const next = await iterator.next();
-          this.#stopwatch?.enter();
-          if (next.done === true) return next;
-          this.#progress.count(next.value.length);
-          this.onChunk();
-          return { done: false, value: normalizeChunk(next.value) };
-        } catch (thrown) {
-          this.failure ??= asError(thrown);
-          throw thrown;
-        }
-      },
-      return: async () => {
-        await this.#held.release();
-        return { done: true, value: undefined };
-      },
-    };
   }
 }
 
@@ -105,11 +72,15 @@ export interface RestoreSources {
   readonly telemetry?: Telemetry;
   readonly clock?: Clock;
   /** Once aborted, reads reject with its reason, which aborts a running `restore`. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   readonly stopwatch?: BlockStopwatch;
+  /** Is told if the FSM reads after its `restore` has returned. */
+  readonly lateCalls?: LateCalls;
   /** If true, a store in which no snapshot can be opened counts as empty. */
   readonly acceptDataLoss?: boolean;
 }
+
+type ReadOptions = Pick<RestoreSources, 'signal' | 'stopwatch' | 'lateCalls'>;
 
 /** The fields of a snapshot that are logged. */
 type SnapshotSummary = Pick<SnapshotMeta, 'id' | 'index' | 'term' | 'size'>;
@@ -128,21 +99,21 @@ async function readWith(
   { meta, reader }: RestorableSnapshot,
   logger: Logger,
   clock: Clock,
-  signal?: AbortSignal,
-  stopwatch?: BlockStopwatch,
+  options: ReadOptions,
 ): Promise<void> {
+  const { stopwatch, lateCalls } = options;
   const message = 'snapshot restore progress';
   const progress = new SnapshotProgress(logger, clock, message, meta.size, snapshotLogFields(meta));
   const held = new ReleasableReader(reader);
   try {
-    const counted = new CountedReader(meta, held, progress, signal, stopwatch);
-    stopwatch?.enter();
-    const restoring = method(counted);
+    const counted = new CountedReader(meta, held, progress, options);
+    await counted.readWith(() => {
+      stopwatch?.enter();
+      const restoring = method(counted);
+      stopwatch?.leave();
+      return restoring;
+    }, lateCalls);
     stopwatch?.leave();
-    throwIfError(await restoring);
-    stopwatch?.leave();
-    // An FSM that ignores a failed read has seen only a part of the state.
-    if (counted.failure !== null) throw counted.failure;
   } catch (error) {
     throw wrapError('ERR_FSM_RESTORE', `failed to restore snapshot ${meta.id}`, error);
   } finally {
@@ -160,7 +131,7 @@ export function checkRestore(
   clock: Clock,
   signal?: AbortSignal,
 ): Promise<void> {
-  return readWith((reader) => fsm.checkRestore?.(reader), opened, silentLogger, clock, signal);
+  return readWith((reader) => fsm.checkRestore?.(reader), opened, silentLogger, clock, { signal });
 }
 
 /** Restores an FSM from an open snapshot. Go: `fsmRestoreAndMeasure`. */
@@ -170,14 +141,7 @@ export async function restoreFsm(
 ): Promise<void> {
   const { fsm, logger, telemetry = silentTelemetry(), clock = systemClock } = sources;
   const startMs = telemetry.nowMs();
-  await readWith(
-    (reader) => fsm.restore(reader),
-    opened,
-    logger,
-    clock,
-    sources.signal,
-    sources.stopwatch,
-  );
+  await readWith((reader) => fsm.restore(reader), opened, logger, clock, sources);
   const durationMs = telemetry.nowMs() - startMs;
   telemetry.record('raft.fsm.restore', durationMs);
   telemetry.record('raft.fsm.lastRestoreDuration', durationMs);

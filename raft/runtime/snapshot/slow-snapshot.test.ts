@@ -141,6 +141,6 @@ it.each([
   ['an FSM', {}, 'worker-snapshots.md'],
   ['a replica or a typed FSM', { slicer: new TimeSlicer() }, 'immutableItems'],
 ])('gives advice that suits %s after a slow snapshot()', async (_, capabilities, advice) => {
-  const warnings = await warningsOf([], { blockedMs: 250, capabilities });
+  const warnings = await warningsOf([write], { blockedMs: 250, capabilities });
   expect(warnings).toEqual([expect.stringContaining(advice)]);
 });

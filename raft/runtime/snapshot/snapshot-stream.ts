@@ -2,6 +2,7 @@ import { copyBytes } from '../../../internal/bytes.ts';
 import { fillYoungHeap } from '../../../internal/gc.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
+import type { LateCalls } from '../shared/late-calls.ts';
 import { persistInto } from './persist.ts';
 
 export const STREAM_CHUNK_BYTES = 256 * 1024;
@@ -11,14 +12,16 @@ const BUFFERS_PER_BYTE = 4;
 /** Exposes an FSM snapshot as a byte stream with backpressure. */
 export class SnapshotStream {
   readonly #snapshot: FSMSnapshot;
+  readonly #lateCalls: LateCalls | undefined;
   readonly #listeners: (() => void)[] = [];
   readonly #pipe: TransformStream<Uint8Array, Uint8Array>;
   #abort: (reason: Error) => void = () => {};
   #persisted: Promise<void> | null = null;
   #ending: Promise<void> | null = null;
 
-  constructor(snapshot: FSMSnapshot) {
+  constructor(snapshot: FSMSnapshot, lateCalls?: LateCalls) {
     this.#snapshot = snapshot;
+    this.#lateCalls = lateCalls;
     this.#pipe = new TransformStream({
       start: (controller) => {
         this.#abort = (reason) => controller.error(reason);
@@ -75,7 +78,7 @@ export class SnapshotStream {
       cancel: async () => {},
     };
     try {
-      await persistInto(sink, this.#snapshot);
+      await persistInto(sink, this.#snapshot, undefined, undefined, this.#lateCalls);
       await writer.close();
     } catch (error) {
       await writer.abort(error).catch(() => {}); // the stream was already aborted

@@ -47,7 +47,7 @@ class InspectingFSM implements CheckingFSM {
   }
 
   snapshot(): FSMSnapshot {
-    return { persist() {}, release() {} };
+    return { persist: (sink) => sink.close(), release() {} };
   }
 
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {

@@ -56,6 +56,15 @@ it('fails a read after close(), instead of truncating the snapshot', async () =>
   }
 });
 
+it('fails a read after a loop has closed the reader', async () => {
+  const memory = new InmemSnapshotStore();
+  for (const { reader } of [await openFromFile(), memory.open(await write(memory))]) {
+    const chunks = reader[Symbol.asyncIterator]();
+    await chunks.return?.();
+    await expect(chunks.next()).rejects.toMatchObject({ code: 'ERR_SNAPSHOT_CLOSED' });
+  }
+});
+
 it("closes the file if an FSM abandons the store's own stream", async () => {
   const opened = await openFromFile();
   async function restore(reader: ReadCloserWrapper): Promise<void> {

@@ -17,6 +17,7 @@ import {
 } from '../../../raft/ports/fsm.ts';
 import { copyLog, type Log, type MaybePromise } from '../../../raft/ports/log.ts';
 import type { RestoreReader } from '../../../raft/ports/snapshot.ts';
+import { StateReader } from '../../../raft/runtime/snapshot/state-reader.ts';
 import { persistToBytes } from '../../fake/fake-snapshot.ts';
 import { allBytes } from '../../kit/all-bytes.ts';
 import { enterPlatform, type SimPlatform } from '../world/platform.ts';
@@ -185,7 +186,7 @@ export class WatchedFSM implements FSM {
 
   async checkRestore(reader: RestoreReader): Promise<void> {
     if (this.#fsm.checkRestore === undefined) return;
-    const stream = inChunks(await allBytes(reader), this.#platform.random);
+    const stream = new StateReader(inChunks(await allBytes(reader), this.#platform.random), null);
     enterPlatform(this.#platform);
     return this.#fsm.checkRestore(Object.assign(stream, { meta: reader.meta }));
   }
@@ -203,7 +204,7 @@ export class WatchedFSM implements FSM {
   /** Restores a snapshot, and returns the resulting state. */
   async load(bytes: Uint8Array, meta: RestoreReader['meta']): Promise<Uint8Array> {
     await this.#checkUnchanged();
-    const stream = inChunks(bytes, this.#platform.random);
+    const stream = new StateReader(inChunks(bytes, this.#platform.random), bytes.length);
     await this.#call(
       () => 'restore()',
       () => this.#fsm.restore(Object.assign(stream, { meta })),

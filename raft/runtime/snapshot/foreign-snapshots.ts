@@ -1,0 +1,121 @@
+import { RaftError } from '../../../internal/raft-error.ts';
+import type { ClusterID } from '../../core/state-parts.ts';
+import { lineageAfterLoss, lineageOf, recoveredClusterID } from '../../core/validate/cluster-id.ts';
+import type { SnapshotMeta, SnapshotStore } from '../../ports/snapshot.ts';
+import {
+  IDENTITY,
+  KEY_CURRENT_TERM,
+  NEEDED_SNAPSHOT,
+  RECOVERY,
+  readRecord,
+  readUint64,
+  type SnapshotEnd,
+  type StableStore,
+} from '../../ports/stable.ts';
+import { compareSnapshots } from '../log/usable-log.ts';
+import type { NodeContext } from '../shared/context.ts';
+
+/** What a server knows about its own snapshots. */
+interface Owner {
+  readonly clusterID: ClusterID;
+  /** The snapshot that its log depends on. */
+  readonly needed: SnapshotEnd;
+  /** True while a recovery at startup is pending, which picks a random cluster ID. */
+  readonly isRecovering?: boolean;
+}
+
+/** True if the snapshot has the shape of one that a recovery at startup writes. */
+function isFromStartupRecovery({
+  index,
+  configuration,
+  configurationIndex,
+}: SnapshotMeta): boolean {
+  return configurationIndex === index && configuration.servers.length === 1;
+}
+
+/** True if a recovery may have started a new lineage with this snapshot. */
+function mayStartLineage(meta: SnapshotMeta): boolean {
+  const { clusterID = '', configuration, index } = meta;
+  return (
+    isFromStartupRecovery(meta) || lineageOf(clusterID) === lineageAfterLoss(configuration, index)
+  );
+}
+
+/** A snapshot without a cluster ID counts as the server's own, because Go writes none. */
+function isOwn(meta: SnapshotMeta, owner: Owner): boolean {
+  const { clusterID = '', configuration, index } = meta;
+  if (clusterID === '' || lineageOf(clusterID) === lineageOf(owner.clusterID)) return true;
+  // The stable store learns the ID of a recovery only at the next start.
+  if (clusterID === recoveredClusterID(owner.clusterID, configuration, index, true)) return true;
+  return owner.isRecovering === true && isFromStartupRecovery(meta);
+}
+
+/**
+ * Throws if another cluster wrote one of the snapshots. Those from before a recovery may have any
+ * ID, so the search ends at the recovery's snapshot, or where that snapshot may have been lost.
+ */
+function assertNoneForeign(newestFirst: readonly SnapshotMeta[], owner: Owner): void {
+  let hasOwn = false;
+  for (const meta of newestFirst) {
+    if (!hasOwn && compareSnapshots(meta, owner.needed) < 0) return;
+    if (!isOwn(meta, owner)) {
+      const own = owner.clusterID === '' ? 'has no cluster ID' : `is in cluster ${owner.clusterID}`;
+      const text =
+        `snapshot ${meta.id} belongs to cluster ${meta.clusterID}, but this server ${own}: ` +
+        'give each Raft node its own snapshot directory, and move that snapshot to its owner';
+      throw new RaftError('ERR_SNAPSHOT_PATH', text);
+    }
+    if (mayStartLineage(meta)) return;
+    hasOwn = true;
+  }
+}
+
+/**
+ * Rejects with `ERR_SNAPSHOT_PATH` if a running node's store has a snapshot of another cluster. Call
+ * it before storing a snapshot, which makes the store delete older ones, whoever wrote them.
+ *
+ * @param clusterID the leader's ID, for a node that has none yet
+ */
+export async function assertNoForeignSnapshots(
+  { dependencies, node }: NodeContext,
+  clusterID: ClusterID = '',
+): Promise<void> {
+  const needed = { index: node.snapshotIndex, term: node.snapshotTerm };
+  const stored = await dependencies.snaps.list();
+  assertNoneForeign(stored, { clusterID: node.clusterID || clusterID, needed });
+}
+
+/**
+ * Rejects with `ERR_SNAPSHOT_PATH` if `snaps` has a snapshot of another cluster than `stable`. It
+ * writes nothing.
+ */
+export async function assertStoresOfOneCluster(
+  stable: StableStore,
+  snaps: Pick<SnapshotStore, 'list'>,
+): Promise<void> {
+  const { clusterID } = await readRecord(stable, IDENTITY);
+  // A server that crashed while it installed its first snapshot learns the ID from that snapshot.
+  if (clusterID === '') return;
+  const needed = await readRecord(stable, NEEDED_SNAPSHOT);
+  const isRecovering = (await readRecord(stable, RECOVERY)) !== null;
+  assertNoneForeign(await snaps.list(), { clusterID, needed, isRecovering });
+}
+
+/**
+ * Rejects with `ERR_STATE_CORRUPT` if a server that has no cluster ID yet cannot have stored the
+ * newest snapshot, because it never reached that term. It writes nothing.
+ */
+export async function assertSnapshotTermReached(
+  stable: StableStore,
+  snaps: Pick<SnapshotStore, 'list'>,
+): Promise<void> {
+  if ((await readRecord(stable, IDENTITY)).clusterID !== '') return;
+  const [newest] = await snaps.list();
+  if (!newest?.clusterID) return;
+  const currentTerm = await readUint64(stable, KEY_CURRENT_TERM);
+  if (currentTerm >= newest.term) return;
+  const text =
+    `current term ${currentTerm} is below ${newest.term}, the term of snapshot ${newest.id}: ` +
+    'the stable store was deleted, or another Raft node uses the same snapshot directory';
+  throw new RaftError('ERR_STATE_CORRUPT', text);
+}

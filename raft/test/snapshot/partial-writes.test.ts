@@ -1,0 +1,164 @@
+import { describe, expect, it } from 'vitest';
+import {
+  applyMany,
+  beforeNextSinkCloses,
+  startWithLeader,
+} from '../../../dev/fixtures/behavior.ts';
+import { voters } from '../../../dev/fixtures/core.ts';
+import { stoppedNode } from '../../../dev/fixtures/recovery.ts';
+import { ListFSM } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { systemClock } from '../../../internal/time/clock.ts';
+import { allBytes } from '../../../testing/kit/all-bytes.ts';
+import type { FSMSnapshot } from '../../ports/fsm.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
+import { recoverCluster } from '../../recover-cluster.ts';
+import { LateCalls } from '../../runtime/shared/late-calls.ts';
+import { SnapshotStream } from '../../runtime/snapshot/snapshot-stream.ts';
+
+type Sleep = (ms: number) => Promise<unknown>;
+type Persist = (sink: SnapshotSink, sleep: Sleep) => unknown;
+
+const BYTES = utf8('["partial"]');
+const LATE = 'must await all its writes';
+
+const closeInFinally: Persist = async (sink) => {
+  try {
+    await sink.write(BYTES);
+    throw new Error('cannot encode');
+  } finally {
+    await sink.close();
+  }
+};
+
+const writeInCallback: Persist = (sink, sleep) => void sleep(20).then(() => sink.write(BYTES));
+
+const MISTAKES: [string, Persist, string][] = [
+  ['closes its sink in a finally block, and throws', closeInFinally, 'cannot encode'],
+  [
+    'closes its sink, and returns an error',
+    (sink) => sink.close().then(() => new Error('cannot encode')),
+    'cannot encode',
+  ],
+  [
+    'ignores a write that failed after close()',
+    (sink) => sink.close().then(() => sink.write(BYTES).catch(() => {})),
+    LATE,
+  ],
+  ['writes in a callback', writeInCallback, LATE],
+  [
+    'returns after starting its first write',
+    (sink, sleep) => {
+      const writing = sink.write(BYTES).then(() => sleep(20));
+      void writing.then(() => sink.write(BYTES));
+    },
+    LATE,
+  ],
+];
+
+class CustomFSM extends ListFSM {
+  persist: ((sink: SnapshotSink) => unknown) | null = null;
+
+  override snapshot(): FSMSnapshot {
+    const { persist } = this;
+    return persist === null ? super.snapshot() : { persist, release() {} };
+  }
+}
+
+/** A sole voter with one good snapshot, later commands, and the given `persist` from now on. */
+async function start(persist: Persist) {
+  const fsm = new CustomFSM();
+  const cluster = await startWithLeader(1, { fsm, config: { trailingLogs: 0 } });
+  const { time, raft, leader } = cluster;
+  await applyMany(cluster, leader, 2);
+  await time.result(raft.snapshot());
+  await applyMany(cluster, leader, 3);
+  // As with an asynchronous function that nobody awaits, no error reaches the node this way.
+  const quiet = (sink: SnapshotSink): SnapshotSink => ({
+    ...sink,
+    write: (chunk) => sink.write(chunk).catch(() => 0),
+  });
+  fsm.persist = (sink) => persist(quiet(sink), (ms) => time.clock.sleep(ms));
+  return { ...cluster, before: await leader.snaps.list(), firstIndex: leader.store.firstIndex() };
+}
+
+describe('a snapshot on a running node', () => {
+  it.each(MISTAKES)('is not stored if persist() %s', async (_, persist, message) => {
+    const { nodes, time, raft, leader, before } = await start(persist);
+    expect((await time.error(raft.snapshot()))?.message).toContain(message);
+    expect(await leader.snaps.list()).toEqual(before);
+    await time.result(leader.stop());
+    leader.prepareRestart();
+    await leader.start();
+    await nodes.waitForConvergence(5);
+    await nodes.close();
+  });
+
+  it.each<[string, Persist, number]>([
+    ['writes nothing', () => {}, 0],
+    ['does not await its only write', (sink) => void sink.write(BYTES), BYTES.length],
+    [
+      "cancels its closed sink, as Go's defer does",
+      async (sink) => {
+        await sink.write(BYTES);
+        await sink.close();
+        await sink.cancel();
+      },
+      BYTES.length,
+    ],
+  ])('is stored if persist() %s', async (_, persist, size) => {
+    const { nodes, time, raft, leader } = await start(persist);
+    await time.result(raft.snapshot());
+    expect(await leader.snaps.list()).toMatchObject([{ index: raft.lastIndex(), size }]);
+    await nodes.close();
+  });
+
+  it.each<[string, Persist]>([
+    ['closes an empty sink', (sink) => sink.close()],
+    ['awaits its writes', (sink) => sink.write(BYTES)],
+  ])('is not held back if persist() %s', async (_, persist) => {
+    const { nodes, time, raft } = await start(persist);
+    expect(await time.error(raft.snapshot(), 50)).toBeNull();
+    await nodes.close();
+  });
+
+  it('keeps the log, and is the last one, if a write arrives while it is stored', async () => {
+    let late = (): void => {};
+    const { nodes, time, raft, leader, firstIndex } = await start((sink) => {
+      late = () => void sink.write(BYTES);
+      return sink.write(BYTES);
+    });
+    beforeNextSinkCloses(leader, () => late());
+    expect((await time.error(raft.snapshot()))?.message).toContain(LATE);
+    const stored = await leader.snaps.list();
+    await applyMany({ time }, leader, 1);
+    expect((await time.error(raft.snapshot()))?.message).toContain(LATE);
+    expect(await leader.snaps.list()).toEqual(stored);
+    expect(leader.store.firstIndex()).toBe(firstIndex);
+    await nodes.close();
+  });
+});
+
+const sleep: Sleep = (ms) => new Promise((resume) => setTimeout(resume, ms));
+
+it.each(MISTAKES)('fails a recovery whose persist() %s', async (_, persist, message) => {
+  const { node, store, snaps } = await stoppedNode();
+  const fsm = new CustomFSM();
+  fsm.persist = (sink) =>
+    persist({ ...sink, write: (chunk) => sink.write(chunk).catch(() => 0) }, () => sleep(0));
+  const config = { ...node.config, clock: systemClock };
+  await expect(
+    recoverCluster(config, fsm, store, store, snaps, node.transport, voters('a')),
+  ).rejects.toThrow(message);
+  expect(await snaps.list()).toEqual([]);
+  expect(store.lastIndex()).toBe(4);
+});
+
+it.each<[Persist, string]>([
+  [closeInFinally, 'cannot encode'],
+  [(sink) => void sleep(0).then(() => sink.write(BYTES).catch(() => {})), LATE],
+])('fails the stream of a backup instead of ending it early: %#', async (persist, message) => {
+  const snapshot = { persist: (sink: SnapshotSink) => persist(sink, sleep), release() {} };
+  const stream = new SnapshotStream(snapshot, new LateCalls(systemClock));
+  await expect(allBytes(stream.chunks())).rejects.toThrow(message);
+});
