@@ -47,10 +47,7 @@ export interface TypedStateMachine<Command, Response, Item> {
    * does modify the result, that command takes effect twice after a restore. Default: false.
    */
   readonly immutableItems?: boolean;
-  /**
-   * Replaces the entire state with a snapshot's items. A failure stops the node.
-   * A `Buffer` is restored as a plain `Uint8Array`: declare it as one, or convert it in `parseItem`.
-   */
+  /** Replaces the entire state with a snapshot's items. A failure stops the node. */
   restore(items: AsyncIterable<Item>): MaybePromise<void>;
   /** Receives every committed configuration, unless the machine has `applyBatch`. */
   storeConfiguration?(index: number, configuration: Configuration): MaybePromise<void>;
