@@ -64,6 +64,11 @@ export interface NodeStatus {
    * time.
    */
   readonly hasData: boolean;
+  /**
+   * The voters that have lost their data and do not count toward a quorum until a leader has
+   * readmitted them. A leader or candidate reports any such voter, and a follower only itself.
+   */
+  readonly emptiedVoters: readonly ServerID[];
   /** The servers in the latest configuration. */
   readonly members: readonly Server[];
   /** The log index of the latest configuration. */

@@ -26,8 +26,8 @@ const latestCalls = new WeakMap<StableStore, Promise<unknown>>();
  * Returns the server ID that belongs to the data in a stable store, and creates one if the store is
  * empty. Use the result as `Config.localID`. No Go equivalent.
  *
- * A server that lost its data has forgotten its votes and the entries that it acknowledged. If it
- * returns under its old ID, the cluster can lose acknowledged writes (thesis §3.8). This function
+ * A server that lost its data has forgotten its votes and the entries that it acknowledged. Under
+ * its old ID, its peers cannot always tell (thesis §3.8); Go servers never can. This function
  * stores the ID with the data, so a server that loses its data also gets a new ID.
  *
  * | The store | Result |

@@ -96,8 +96,10 @@ export function findRecoveryBlocker(
   const [newest = survivor] = [survivor, ...running].sort((one, other) => compareLogs(other, one));
   const voters = newest.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
   const canStart = !survivor.loss;
+  const emptied = running.flatMap(({ emptiedVoters }) => emptiedVoters);
   const hasData = ({ id }: Server): boolean =>
-    (id === survivor.id && canStart) || running.some((one) => one.id === id);
+    (id === survivor.id && canStart) ||
+    (running.some((one) => one.id === id) && !emptied.includes(id));
   // An imported directory has no server ID, so assume that it belongs to a voter.
   const withData = voters.filter(hasData).length + (survivor.id === '' && canStart ? 1 : 0);
   const hasLeader = statuses.some(({ leader }) => leader !== '');

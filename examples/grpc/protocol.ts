@@ -13,6 +13,8 @@ const MESSAGES = `
     bytes id = 2;
     bytes addr = 3;
     bytes clusterID = 1000;
+    bool isNew = 1001;
+    bytes knownServers = 1002;
   }
   message Time {
     int64 seconds = 1;

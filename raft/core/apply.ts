@@ -1,5 +1,6 @@
 import type { Effects } from './effect.ts';
 import { commitConfiguration, saveFormerMembers } from './membership/configuration-entries.ts';
+import { unlistFormerVoters } from './membership/emptied-voters.ts';
 import type { NodeState } from './node-state.ts';
 import { commitClusterID } from './validate/cluster-id.ts';
 
@@ -10,8 +11,12 @@ import { commitClusterID } from './validate/cluster-id.ts';
 export function applyCommitted(node: NodeState, commitIndex: number, out: Effects): void {
   node.confirmedIndex = Math.max(node.confirmedIndex, commitIndex);
   if (commitIndex <= node.commitIndex) return;
+  const { leadership, configurations } = node;
+  const newsIndex = Math.max(configurations.latestIndex, leadership?.commitment.startIndex ?? 0);
+  const mayHaveFormerVoters = leadership !== null && node.commitIndex < newsIndex;
   node.commitIndex = commitIndex;
   commitConfiguration(node);
+  if (mayHaveFormerVoters) unlistFormerVoters(node, out);
   commitClusterID(node, out);
   saveFormerMembers(node, out);
   if (commitIndex <= node.lastApplied) return;

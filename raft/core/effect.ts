@@ -10,6 +10,7 @@ import type {
 import type { CampaignGuard } from '../ports/stable.ts';
 import type { PeerName } from '../ports/transport.ts';
 import type { MainInput, Proposal } from './input.ts';
+import type { KnownServers } from './membership/known-servers.ts';
 import type {
   Candidacy,
   ClusterID,
@@ -35,6 +36,8 @@ export type BlockingEffect =
   | { readonly kind: 'persistFormerMembers'; readonly list: readonly FormerMember[] }
   /** Saves the position that a server that started empty must reach before it may campaign. */
   | { readonly kind: 'persistCampaignGuard'; readonly guard: CampaignGuard }
+  /** Saves this server's mark, and what it knows about the data of the others. */
+  | { readonly kind: 'persistKnownServers'; readonly known: KnownServers }
   /** Appends new entries to a follower's log. */
   | { readonly kind: 'append'; readonly entries: Log[] }
   /** Deletes entries `from` to `upTo`, the end of the log, and appends `entries`, in one write. */
@@ -195,6 +198,7 @@ const BLOCKING: Readonly<Record<BlockingEffect['kind'], true>> = {
   persistClusterID: true,
   persistFormerMembers: true,
   persistCampaignGuard: true,
+  persistKnownServers: true,
   append: true,
   replaceTail: true,
   awaitDurable: true,

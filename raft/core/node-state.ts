@@ -7,6 +7,7 @@ import { Configuration, type ServerAddress, type ServerID, votersOf } from '../c
 import type { RPCHeader } from '../ports/messages.ts';
 import type { CampaignGuard } from '../ports/stable.ts';
 import { RaftState, raftStateToString } from '../state.ts';
+import type { KnownServers } from './membership/known-servers.ts';
 import { PeerAddresses } from './replication/peer-addresses.ts';
 import type {
   Candidacy,
@@ -45,9 +46,7 @@ export interface CoreConfig {
 export interface Self {
   readonly id: ServerID;
   readonly address: ServerAddress;
-  /**
-   * The header of every RPC that this node sends. Changes once, when the cluster ID becomes known.
-   */
+  /** The header of this node's RPCs. It gains the cluster ID once, and loses `isNew` once. */
   header: RPCHeader;
   readonly encodePeer: (id: ServerID, address: ServerAddress) => Uint8Array;
   readonly decodePeer: (bytes: Uint8Array) => ServerAddress;
@@ -75,6 +74,7 @@ export interface InitialState {
   readonly proposedClusterID: ProposedClusterID | null;
   readonly formerMembers: FormerMembers;
   readonly campaignGuard: CampaignGuard | null;
+  readonly known: KnownServers;
   readonly admitted?: { readonly index: number; readonly term: number } | undefined;
   /** Entries up to here are known to be committed. */
   readonly commitIndex: number;
@@ -104,6 +104,8 @@ export class NodeState {
   readonly formerMembers: FormerMembers;
   /** Null unless this server started empty; see `election/campaign-guard.ts`. */
   campaignGuard: CampaignGuard | null;
+  /** See `membership/emptied-voters.ts`. */
+  known: KnownServers;
   /** See `Identity.admitted`. */
   readonly admitted: InitialState['admitted'];
 
@@ -136,6 +138,17 @@ export class NodeState {
   isFsmBehind = false;
   /** The last leader declared dead by fast failover. */
   deadLeader: DeadLeader | null = null;
+
+  /** The voters that this server has found emptied while it had no other leader, or itself. */
+  readonly emptiedVoters = new Set<ServerID>();
+  /** The lists in the last request, which rarely change and so are rarely decoded. */
+  lastLists: {
+    readonly bytes: Uint8Array | null;
+    readonly committed: Configuration;
+    readonly namesSelf: boolean;
+  } | null = null;
+  /** Caches the header that adds the lists to `base`. */
+  leaderHeader: { readonly base: RPCHeader; readonly header: RPCHeader } | null = null;
 
   // Role-specific state.
   candidacy: Candidacy | null = null;
@@ -171,6 +184,8 @@ export class NodeState {
     this.proposedClusterID = initial.proposedClusterID;
     this.formerMembers = initial.formerMembers;
     this.campaignGuard = initial.campaignGuard;
+    this.known = initial.known;
+    if (initial.known.isNew) self.header = { ...self.header, isNew: true };
     this.admitted = initial.admitted;
     this.commitIndex = initial.commitIndex;
     this.lastApplied = initial.commitIndex;

@@ -154,7 +154,7 @@ export class Leadership {
   readonly catchUps = new Map<ServerID, CatchUp>();
   /** The match indexes reached by the most recent aborted catch-ups, by server ID. */
   readonly abortedCatchUps = new Map<ServerID, number>();
-  /** A follower's list of former members may be incomplete, so a no-op must repeat it. */
+  /** A no-op is due, to repeat the former members or to readmit an emptied voter. */
   mustAnnounce = false;
   /** A step-down is queued on the main loop. Peer loops ignore all inputs until it runs. */
   isResigning = false;
@@ -227,6 +227,17 @@ export class Progress {
   lastContactMs: number;
   /** True if the follower's last AppendEntries or heartbeat reply carried this cluster's ID. */
   hasClusterID = false;
+  /** True if the follower has caught up with this leader, and so has dropped its mark. */
+  isIntact = false;
+  /**
+   * The entry that the other voters must commit before this emptied voter counts again, or 0.
+   * Infinity until the next reply if the leader must choose a new entry.
+   */
+  readmitIndex = 0;
+  /** The round at the last unmarked reply or, for an emptied voter, at the first marked one. */
+  markRound = 0;
+  /** True if the latest reply may come from an emptied voter, and so counts toward no quorum. */
+  isDiscounted = false;
   /** The newest round that this follower has confirmed. */
   confirmedRound = 0;
   /**

@@ -30,6 +30,7 @@ import {
   ownSuffrageChange,
   saveFormerMembers,
 } from './membership/configuration-entries.ts';
+import { listIfIntact } from './membership/emptied-voters.ts';
 import {
   announceFormerMembers,
   onCatchUp,
@@ -109,6 +110,7 @@ const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
   },
   commitAdvanced: onCommitAdvanced,
   announceFormerMembers,
+  peerIntact: (node, { peer }, _now, out) => listIfIntact(node, peer, out),
   newerTerm: onNewerTerm,
   resign: onResign,
   diskState: (node, { isStalled }) => {

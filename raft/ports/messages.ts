@@ -17,6 +17,13 @@ export interface RPCHeader {
   readonly addr: Uint8Array | null;
   /** The sender's cluster ID, if known. Not in Go, which ignores the field. */
   readonly clusterID?: Uint8Array | null;
+  /** True if the sender started empty and has not caught up yet. Not in Go, which ignores it. */
+  readonly isNew?: boolean;
+  /**
+   * Opaque bytes in a leader's AppendEntries requests, which name the voters that have had data.
+   * Together with `isNew`, they reveal a voter that has lost its disk. Not in Go, which ignores them.
+   */
+  readonly knownServers?: Uint8Array | null;
 }
 
 /** An empty header. */

@@ -1,5 +1,6 @@
 import { formatDuration } from '../../internal/time/duration.ts';
 import { formatServers, hasVote, votersOf } from '../configuration.ts';
+import { emptiedVotersOf } from '../core/membership/emptied-voters.ts';
 import type { Progress } from '../core/state-parts.ts';
 import type { FollowerStatus, NodeStatus } from '../node-status.ts';
 import { ProtocolVersionMax, ProtocolVersionMin } from '../ports/messages.ts';
@@ -34,6 +35,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     commitIndex: published.commitIndex,
     fsmIndex: fsm.fsmIndex,
     hasData: published.lastIndex >= (node.admitted?.index || 1),
+    emptiedVoters: emptiedVotersOf(node),
     members: node.configurations.latest.clone().servers,
     configurationIndex: node.configurations.latestIndex,
     followers: Array.from(leadership?.peers.values() ?? [], followerOf),

@@ -272,6 +272,9 @@ const faults: Record<string, Fault> = {
   'preserves the cluster ID in requests and responses': altered(({ rpcHeader }) => ({
     rpcHeader: { ...rpcHeader, clusterID: null },
   })),
+  'preserves the header fields that reveal an emptied voter': altered(({ rpcHeader }) => ({
+    rpcHeader: { ...rpcHeader, knownServers: null },
+  })),
   'delivers InstallSnapshot data unchanged': withSnapshotStream(async function* (data) {
     for await (const chunk of data) yield chunk.map((byte) => byte ^ 1);
   }),

@@ -310,6 +310,20 @@ const encodingChecks: Checks<TransportPair> = {
       (args) => caller.appendEntries('id', server.localAddr(), args),
     );
   },
+
+  'preserves the header fields that reveal an emptied voter': ({ caller, server }) => {
+    const knownServers = utf8('{"voters":["a"]}');
+    return assertRoundTrip(
+      server,
+      new AppendEntriesRequest({
+        rpcHeader: { ...rpcHeader, knownServers },
+        term: 1,
+        prevLogEntry: 1,
+      }),
+      new AppendEntriesResponse({ rpcHeader: { ...rpcHeader, isNew: true }, term: 1 }),
+      (args) => caller.appendEntries('id', server.localAddr(), args),
+    );
+  },
 };
 
 const NON_SAFETY_CASES = [

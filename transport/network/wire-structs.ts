@@ -163,6 +163,14 @@ const header: readonly Field<WithHeaderDraft>[] = [
     },
     isAbsent: ({ rpcHeader }) => !rpcHeader.clusterID,
   },
+  {
+    key: 'IsNew',
+    write: (to) => to.bool(true),
+    read: (from, { rpcHeader }) => {
+      rpcHeader.isNew = from.bool();
+    },
+    isAbsent: ({ rpcHeader }) => rpcHeader.isNew !== true,
+  },
 ];
 
 /** An empty header. */
@@ -211,6 +219,14 @@ export const structs = {
         into.restoring = from.bool();
       },
       isAbsent: ({ restoring }) => restoring !== true,
+    },
+    {
+      key: 'KnownServers',
+      write: (to, { rpcHeader }) => to.bytes(rpcHeader.knownServers ?? null),
+      read: (from, { rpcHeader }) => {
+        rpcHeader.knownServers = from.bytes(pooledCopy);
+      },
+      isAbsent: ({ rpcHeader }) => !rpcHeader.knownServers,
     },
   ]),
   AppendEntriesResponse: new Struct<MessageDraft<AppendEntriesResponse>>([

@@ -11,8 +11,8 @@ export const ASIDE_ADVICE =
 
 /** The warning for every message that can lead to starting a Raft node without its data. */
 export const NEW_ID_ADVICE =
-  'give a Raft node that lost its data a new ID. Under its old ID, it can make the cluster lose ' +
-  'acknowledged writes. If Go servers are or were members, it needs a new address too';
+  'give a Raft node that lost its data a new ID. Under its old ID, its peers cannot always tell ' +
+  'that it has forgotten writes. If Go servers are or were members, it needs a new address too';
 
 /** Creates a step. `text` must describe `actions` and identify `servers`. */
 export function step(text: string, actions: readonly Action[], servers: readonly ServerID[]): Step {

@@ -29,6 +29,8 @@ export type Condition =
   /** Running, but the leader cannot reach it. */
   | 'partitioned'
   | 'empty'
+  /** A voter that has lost its data, and does not count until a leader has readmitted it. */
+  | 'emptied'
   /** A replica with data whose node has not started. */
   | 'starting'
   /** A server with a different ID responds at its address. */
@@ -82,7 +84,7 @@ export const isUnobserved = ({ condition }: ServerView): boolean =>
 
 /** False if there is evidence that the server neither leads nor follows a leader of this cluster. */
 function mayHaveLeader({ condition, status }: ServerView): boolean {
-  if (condition === 'down' || condition === 'cluster-mismatch') return false;
+  if (['down', 'cluster-mismatch', 'emptied'].includes(condition)) return false;
   return status === null ? condition !== 'empty' : status.leader !== '';
 }
 
@@ -174,6 +176,16 @@ function conditionOf(
   return isPartitioned && !status.diskStall ? 'partitioned' : 'running';
 }
 
+/** Returns the voters that do not count. Without a leader, each candidate reports those it asked. */
+function emptiedVoters(
+  statuses: readonly AdminStatus[],
+  claim: AdminStatus | undefined,
+): ServerID[] {
+  return statuses.flatMap((status) =>
+    status.emptiedVoters.filter((id) => status === (claim ?? status) || id === status.id),
+  );
+}
+
 function hasDiverged(
   status: AdminStatus,
   leader: ServerID,
@@ -190,6 +202,7 @@ function serverView(
   { id, address, response }: Pick<QueriedServer, 'id' | 'address' | 'response'>,
   identity: ClusterIdentity,
   reference: AdminStatus | null,
+  emptied: readonly ServerID[],
 ): ServerView {
   const member = reference?.members.find((one) => one.id === id);
   const follower = reference?.followers.find((one) => one.id === id) ?? null;
@@ -197,7 +210,9 @@ function serverView(
     follower !== null &&
     follower.sinceLastContactMs >= CONTACT_TIMEOUT_MS &&
     (follower.failure !== null || statusIn(response)?.leader === '');
-  const condition = conditionOf(id, response, identity, isPartitioned);
+  const found = conditionOf(id, response, identity, isPartitioned);
+  const isRunning = ['running', 'raft-only', 'empty', 'rejected'].includes(found);
+  const condition = isRunning && emptied.includes(id) ? 'emptied' : found;
   // A server that rejects the CLI's connection may still be connected to its peers.
   const hasLeaderContact = reference?.leader === id || follower?.failure === null;
   const isWrongServer = ['id-mismatch', 'address-taken', 'cluster-mismatch'].includes(condition);
@@ -222,6 +237,7 @@ function serversOf(
   survey: StatusResponses,
   identity: ClusterIdentity,
   reference: AdminStatus | null,
+  emptied: readonly ServerID[],
 ): ServerView[] {
   const members = reference?.members ?? [];
   const notQueried: StatusResponse = {
@@ -245,7 +261,7 @@ function serversOf(
   }
   return listed
     .filter((one) => !isDisklessWorker(one))
-    .map((one) => serverView(one, identity, reference))
+    .map((one) => serverView(one, identity, reference, emptied))
     .filter(({ isMember, condition }) => isMember || condition !== 'address-taken');
 }
 
@@ -265,7 +281,7 @@ export function buildClusterView(survey: StatusResponses): ClusterView {
   const claim = leaderClaim(survey, own);
   const newest = own.toSorted(byNewestLog);
   const reference = claim ?? newest.find(({ members }) => members.length > 0) ?? newest[0] ?? null;
-  const servers = serversOf(survey, identity, reference);
+  const servers = serversOf(survey, identity, reference, emptiedVoters(own, claim));
   const voters = servers.filter(({ isVoter }) => isVoter);
   const working = voters.filter(({ isWorking }) => isWorking);
   // A server in a later term rejects this leader, which has not noticed yet.

@@ -292,6 +292,22 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     'AT RISK peer-rejected:x',
   ],
   'a rejected server that has since joined': [{ b: rejects('a', 'cluster-mismatch') }, 'HEALTHY'],
+  'an emptied voter that is catching up': [
+    { all: RAFT_NODE, a: { emptiedVoters: ['b'] } },
+    'AT RISK server-emptied:b',
+  ],
+  'an emptied voter that has caught up, and a stopped one': [
+    {
+      all: { ...RAFT_NODE, ...LEADERLESS },
+      a: { ...LEADERLESS, emptiedVoters: ['b'] },
+      c: CONNECTION_REFUSED,
+    },
+    'DOWN server-emptied:b server-down:c quorum-lost:',
+  ],
+  'an outdated report of an emptied voter': [
+    { all: RAFT_NODE, c: { emptiedVoters: ['b'] } },
+    'HEALTHY',
+  ],
   'two lost disks': [
     { a: LEADERLESS, b: NO_DATA, c: CONNECTION_REFUSED },
     'DOWN server-empty:b server-down:c quorum-lost:',

@@ -110,10 +110,24 @@ function emptyVoter({ leader }: ClusterView, id: string): Problem {
   return { code: 'server-empty', cause: `${id} is a voter, but has no data.`, advice };
 }
 
+/** A Raft node that has restarted without its data, under its old ID. */
+function emptiedVoter({ leader }: ClusterView, { id }: ServerView): Problem {
+  const cause = `${id} has lost its data, and does not count until a leader has readmitted it.`;
+  const advice =
+    leader === null
+      ? 'the intact voters must elect that leader. If they are not a majority, writes stop until ' +
+        `they are, or until an operator recovers the cluster: see ${RUNBOOKS.lostDisk}`
+      : `wait: ${leader.id} readmits ${id} once it has caught up. Until then, do not stop another ` +
+        `voter. If this persists, see ${RUNBOOKS.lostDisk}`;
+  const mount = `if the disk of ${id} still exists, check its data path and mount`;
+  return { code: 'server-emptied', cause, advice: leader === null ? [advice, mount] : [advice] };
+}
+
 function emptyServer(cluster: ClusterView, server: ServerView): Problem {
   const { id, status, follower } = server;
   const cause = `${id} is running, but its data directory is empty.`;
-  // An empty Raft node votes. If no server has data, the cluster may simply be new.
+  // An empty Raft node votes unless it is known to have had data. If no server has data, the
+  // cluster may simply be new.
   if (!status?.isReplica && cluster.reference?.hasData) {
     const advice = [
       `if ${id} ever had data, stop it, and follow ${RUNBOOKS.lostDisk}`,
@@ -230,6 +244,8 @@ function availabilityProblem(cluster: ClusterView, server: ServerView): Problem 
       return connectionRejected(server);
     case 'empty':
       return emptyServer(cluster, server);
+    case 'emptied':
+      return emptiedVoter(cluster, server);
     case 'starting':
       return {
         code: 'server-starting',

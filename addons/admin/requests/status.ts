@@ -70,6 +70,7 @@ const readStatus = objectOf<AdminStatus>(
     commitIndex: assertFiniteNumber,
     fsmIndex: assertFiniteNumber,
     hasData: assertBoolean,
+    emptiedVoters: listOf(readPrintable),
     members: listOf(readServer),
     configurationIndex: assertFiniteNumber,
     followers: listOf(readFollower),

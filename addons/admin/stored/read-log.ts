@@ -26,6 +26,7 @@ const VERSIONED_KEYS = [
   'ClusterName',
   'Databases',
   'FormerMembers',
+  'KnownServers',
   'MachineVersions',
   'Recovery',
   'Restoring',

@@ -68,6 +68,16 @@ export const membershipMutants: readonly Mutant[] = [
     test: 'raft/test/membership/rejoin-empty.test.ts',
   },
   {
+    name: 'emptied-voter-counts',
+    // Breaks invariant 41: an emptied voter counts only after readmission
+    title: 'a voter that has lost its disk counts like any other',
+    file: 'raft/core/membership/emptied-voters.ts',
+    find: 'message.getRPCHeader().isNew === true && node.known.voters.includes(id)',
+    replace: 'false',
+    search: 'raft',
+    test: 'raft/test/membership/emptied-voter.test.ts',
+  },
+  {
     name: 'guard-ignores-term',
     title: "an empty server relies on a restarted leader's commit index of 0",
     file: 'raft/core/election/campaign-guard.ts',

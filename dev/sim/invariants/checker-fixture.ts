@@ -1,3 +1,4 @@
+import { EMPTY_STATUS } from '../../../addons/admin/empty-status.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { seededRandom } from '../../../internal/random.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
@@ -42,6 +43,7 @@ interface ReportedState {
   lastContactMs: number | null;
   /** The known leader's address, or an empty string. */
   leader: string;
+  emptiedVoters: readonly string[];
 }
 
 /** The nodes' settings. */
@@ -68,6 +70,7 @@ const INITIAL_STATE: ReportedState = {
   serversAt: 1,
   lastContactMs: null,
   leader: '',
+  emptiedVoters: [],
 };
 
 /** Three passive nodes, driven by a scenario and observed by the checker. */
@@ -92,6 +95,7 @@ export class CheckerFixture {
         appliedIndex: () => reported.applied,
         leader: () => reported.leader,
         stats: () => ({}),
+        status: () => ({ ...EMPTY_STATUS, emptiedVoters: reported.emptiedVoters }),
         getConfiguration: () => new KnownConfiguration(reported.servers, reported.serversAt),
       };
       const node = {

@@ -20,6 +20,20 @@ import {
 
 const withoutC = new Configuration(members.servers.slice(0, 2));
 
+const markedReply = new AppendEntriesResponse({
+  rpcHeader: { ...header('b'), isNew: true },
+  term: 1,
+});
+
+/** Elects `a`, which lists `b` as a voter that has had data. Returns the request. */
+function listB(fixture: CheckerFixture): AppendEntriesRequest {
+  fixture.elect(1);
+  const rpcHeader = { ...header('a'), knownServers: utf8('{"voters":["a","b"]}') };
+  const request = new AppendEntriesRequest({ rpcHeader, term: 1 });
+  fixture.checker.requestSent('sim:a', 'sim:b', request);
+  return request;
+}
+
 /** Elects `a`, which appends the removal of `c`. */
 function removeC(fixture: CheckerFixture): void {
   fixture.elect(1);
@@ -71,6 +85,22 @@ function sendOldClusterID(fixture: CheckerFixture, id: string): void {
 
 /** Scenarios for the invariants in `testing/sim/invariants/membership`. */
 const scenarios: Scenarios = {
+  'rejects an intact server that is marked after it was listed': breaks(
+    'intact-servers-count',
+    (fixture) => {
+      fixture.checker.replySent('sim:b', 'sim:a', listB(fixture), markedReply);
+    },
+  ),
+
+  'rejects a stale reply that makes an intact server look emptied': breaks(
+    'intact-servers-count',
+    (fixture) => {
+      listB(fixture);
+      fixture.checker.replyReceived('sim:a', markedReply);
+      fixture.step('a', { emptiedVoters: ['b'] });
+    },
+  ),
+
   'rejects members with different cluster IDs': breaks('one-cluster-id', (fixture) => {
     for (const id of ['a', 'b']) {
       const rpcHeader = { ...header(id), clusterID: utf8(`the one of ${id}`) };

@@ -27,7 +27,7 @@ async function countAttempts(indexes: readonly number[], success = false): Promi
       world.checker.replySent(address, 'sim:leader', request, reply);
   };
   const timing = { electionTimeoutMs: 100, sleep, waitFor: async () => false, progress: () => 0 };
-  await new IdleOperator(cluster, new Recoveries(), new Replacements(false), timing).check();
+  await new IdleOperator(cluster, new Recoveries(), new Replacements('never'), timing).check();
   expect(world.checker.violation?.invariant).toBe('liveness');
   return attempts;
 }

@@ -5,6 +5,7 @@ import type { FaultKind } from '../../../testing/sim/faults/fault-kinds.ts';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import type { BuildEvent } from './builds/build-monitor.ts';
+import type { IDReuse } from './operator/replacements.ts';
 import type { ThreadEvent } from './threads/thread-monitor.ts';
 
 /** Simulation options. The same options produce the same run, byte for byte. */
@@ -39,8 +40,8 @@ export interface SimulationOptions {
   readonly hasOperator?: boolean;
   /** Whether the cluster has no ID until it is recovered. Requires a single initial voter. */
   readonly isMigrated?: boolean;
-  /** Whether the operator brings emptied servers back under their old IDs, which loses writes. */
-  readonly reusesIDs?: boolean;
+  /** When the operator brings emptied servers back under their old IDs. Default: never. */
+  readonly reusesIDs?: IDReuse;
   /**
    * Schedules scripted events. Called after setup, before the run starts. Schedule faults with
    * `cluster.later`, so that none occurs while the run checks that the cluster recovers.

@@ -118,7 +118,7 @@ class Simulation {
     this.#neighbors = profile.neighbors > 0 ? new Neighbors(world) : null;
     this.#durable = new DurableNodes(world, options.durableShare ?? 0);
     this.#builders = new SnapshotBuilders(world, options.builderShare ?? 0);
-    this.#replacements = new Replacements(options.reusesIDs ?? false);
+    this.#replacements = new Replacements(options.reusesIDs ?? 'never');
     this.#cluster = newRaftCluster(world, undefined, this.#prepare);
     this.#threads = new FSMThreads(this.#cluster, options.threadShare ?? 0);
     this.#proxies = new ScribblingProxies(world, options.proxyShare ?? 0);
@@ -199,6 +199,7 @@ class Simulation {
   readonly #prepare: Prepare = async (node, process, parts) => {
     if (this.#options.isMigrated) await compactBootstrapEntry(node, parts);
     await this.#replacements.loadID(node, parts);
+    await this.#replacements.bootstrapAgain(node, parts);
     if (this.#recoveries.isRequested(node)) await this.#recoveries.perform(node, parts);
     let prepared = await this.#durable.prepare(node, process, withOwnState(node, parts));
     prepared = this.#threads.prepare(node, process, prepared);

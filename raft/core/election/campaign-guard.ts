@@ -3,7 +3,8 @@
  * campaign from a replayed configuration).
  *
  * Such a server replays the cluster's old configurations. If its ID was used before, it is a voter
- * in some of them, possibly the only one, and could elect itself next to the real leader.
+ * in some of them, possibly the only one, and could elect itself next to the real leader. A sole
+ * voter asks nobody for a vote, so its mark (`membership/emptied-voters.ts`) cannot stop it.
  */
 import type { CampaignGuard } from '../../ports/stable.ts';
 import type { Effects } from '../effect.ts';
@@ -31,7 +32,10 @@ export function isReplaying(node: NodeState): boolean {
  * under constant load would never reach it.
  */
 export function updateCampaignGuard(node: NodeState, reported: CampaignGuard, out: Effects): void {
-  if (lastIndexOf(node) > 0 && !(isReplaying(node) && addsToGuard(node, reported))) return;
+  // An emptied voter that has bootstrapped again has one entry, but replays the same history.
+  const isEmptied = node.campaignGuard === null && node.emptiedVoters.has(node.self.id);
+  const isEmpty = isEmptied || lastIndexOf(node) === 0;
+  if (!isEmpty && !(isReplaying(node) && addsToGuard(node, reported))) return;
   node.campaignGuard = reported;
   out.push({ kind: 'persistCampaignGuard', guard: reported });
 }

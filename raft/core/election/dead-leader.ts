@@ -4,6 +4,7 @@ import type { Effects } from '../effect.ts';
 import { reasonNotToCampaign, timeSinceContactMs, yieldsToOtherCandidates } from '../follower.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
+import { voteCounts } from '../membership/emptied-voters.ts';
 import type { NodeState } from '../node-state.ts';
 import { setLeader } from '../role.ts';
 import { Candidacy, type DeadLeader } from '../state-parts.ts';
@@ -109,7 +110,8 @@ export const onFollowerPreVote: Handler<'preVoteReply'> = (node, input, now, out
   const { reply } = verifyVoteReply(node, input, now);
   const { deadLeader: dead } = node;
   if (dead === null || !isStillDead(node, dead, now)) return;
-  candidacy.tally.count(from, reply?.granted === true);
+  const counts = reply !== undefined && voteCounts(node, from, reply, now.ms);
+  candidacy.tally.count(from, counts && reply.granted);
   if (candidacy.tally.lost) dead.candidacy = null;
   if (!candidacy.tally.won) return;
   campaign(node, now, out, { hasPreVotes: true });

@@ -11,6 +11,7 @@ import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
 import type { Now, RPCOutcome, VoteResult } from '../input.ts';
 import { startLeadership } from '../leader.ts';
+import { dropMark, voteCounts } from '../membership/emptied-voters.ts';
 import { describeNode, lastEntryOf, type NodeState } from '../node-state.ts';
 import { Tally } from '../quorum.ts';
 import { becomeCandidate, becomeLeader } from '../role.ts';
@@ -154,7 +155,8 @@ export const onPreVoteReply: Handler<'preVoteReply'> = (node, response, now, out
     followNewerTerm(node, reply.term, now, out);
     return;
   }
-  countPreVote(node, candidacy, from, reply.granted, now, out);
+  const granted = voteCounts(node, from, reply, now.ms) && reply.granted;
+  countPreVote(node, candidacy, from, granted, now, out);
 };
 
 function countPreVote(
@@ -241,8 +243,9 @@ export const onVoteReply: Handler<'voteReply'> = (node, response, now, out) => {
     followNewerTerm(node, reply.term, now, out);
     return;
   }
+  const granted = voteCounts(node, from, reply, now.ms) && reply.granted;
   // A grant counts only for the term it was given in.
-  countVote(node, candidacy, from, reply.granted && reply.term === node.currentTerm, now, out);
+  countVote(node, candidacy, from, granted && reply.term === node.currentTerm, now, out);
 };
 
 function countVote(
@@ -260,6 +263,8 @@ function countVote(
   }
   if (!tally.won) return;
   node.logger.info({ term: node.currentTerm, tally: tally.granted }, 'election won');
+  // A cluster's first leader is new too. Its write comes first, so that observers see a leader.
+  dropMark(node, out);
   becomeLeader(node, now, out);
   startLeadership(node, now, out);
 }

@@ -43,7 +43,8 @@ export function pickServer(
   const peers = votersOf(node.configurations.latest)
     .filter(({ id }) => !tried.includes(id))
     .map(({ id }) => leadership.peers.get(id))
-    .filter((peer) => peer !== undefined);
+    .filter((peer) => peer !== undefined)
+    .filter(({ readmitIndex }) => readmitIndex === 0);
   const { leaderLeaseTimeoutMs } = node.config;
   const responsive = peers.filter(
     ({ lastContactMs, backingOff }) =>
@@ -125,7 +126,7 @@ export function maybeSendTimeoutNow(
   const { transfer } = peer.leadership;
   if (transfer === null || transfer.id !== peer.server.id) return;
   if (transfer.phase !== 'catching-up' || peer.matchIndex < lastIndexOf(node)) return;
-  if (round <= transfer.round) return;
+  if (round <= transfer.round || peer.isDiscounted) return;
   transfer.phase = 'timeout-now-sent';
   // Restart the timeout. Go does not wait for the target's reply before it sends TimeoutNow, so
   // that wait must not use up the time allowed for TimeoutNow.

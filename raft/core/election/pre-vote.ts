@@ -1,12 +1,14 @@
 import type { LogFields } from '../../../internal/log/logger.ts';
 import { hasVote, inConfiguration } from '../../configuration.ts';
 import { type RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
-import { lastEntryOf, type NodeState } from '../node-state.ts';
+import { isEmptied } from '../membership/emptied-voters.ts';
+import { hasOtherVoter, lastEntryOf, lastIndexOf, type NodeState } from '../node-state.ts';
 import { hasAnotherLeader, isUnknownCandidate } from '../validate/candidates.ts';
 import { senderOf } from '../validate/sender-identity.ts';
-import { isUpToDate } from './request-vote.ts';
+import { EMPTIED_CANDIDATE, isUpToDate } from './request-vote.ts';
 
 const REJECTING = 'rejecting pre-vote request since';
 /** Rejection messages that hashicorp/raft does not have, exported for log filtering. */
@@ -38,6 +40,7 @@ function shouldGrantPreVote(node: NodeState, request: RequestPreVoteRequest, now
     return reject({ from }, `${REJECTING} node is not a voter`);
   }
   if (!isUpToDate(node, request, from, REJECTING)) return false;
+  if (isEmptied(node, id, request)) return reject({ from }, `${REJECTING} ${EMPTIED_CANDIDATE}`);
   // The candidate would start an election, and then wait for a vote that cannot be persisted.
   if (node.isDiskStalled) return reject({ from }, `${REJECTING} our disk is stalled`);
   const last = lastEntryOf(node);
@@ -82,6 +85,11 @@ export const onRequestPreVote: Handler<'requestPreVote'> = (
     node.deadLeader.candidacy = null;
     out.cancelTimer('deadLeader');
   }
+  // This server may have lost its disk and bootstrapped alone. Its vote does not count, so its old
+  // peers need longer to elect a leader, and it must not elect itself in the meantime.
+  const isAlone =
+    node.role === RaftState.Follower && lastIndexOf(node) === 1 && !hasOtherVoter(node);
+  if (granted && isAlone) out.setTimer('heartbeat', 2 * node.config.heartbeatTimeoutMs);
   const reply = new RequestPreVoteResponse({
     rpcHeader: node.self.header,
     term: granted ? Math.max(request.term, node.currentTerm) : node.currentTerm,

@@ -6,10 +6,14 @@ import type { PeerName } from '../../ports/transport.ts';
 import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
+import { isEmptied } from '../membership/emptied-voters.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
 import type { RequestID, Vote } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
 import { senderOf } from '../validate/sender-identity.ts';
+
+/** A reason for a rejection that hashicorp/raft does not have. */
+export const EMPTIED_CANDIDATE = 'node has lost its data';
 
 /** The index and term of a candidate's last log entry. */
 export type CandidateLogEnd = Pick<RequestVoteRequest, 'lastLogIndex' | 'lastLogTerm'>;
@@ -80,6 +84,10 @@ export function isUpToDate(
  */
 function tryGrantVote(node: NodeState, candidate: Candidate, now: Now, out: Effects): boolean {
   const { request, id, encoded, address } = candidate;
+  if (isEmptied(node, id, request)) {
+    node.logger.warn({ from: address }, `rejecting vote request since ${EMPTIED_CANDIDATE}`);
+    return false;
+  }
   if (node.vote !== null && node.vote.term === request.term) {
     node.logger.info({ term: request.term }, 'duplicate requestVote for same term');
     if (!isVoteFor(node.vote, candidate)) return false;

@@ -22,6 +22,7 @@ import { dispatch } from '../replication/proposal.ts';
 import { drainReplication, replicate, returnToProbe } from '../replication/replication.ts';
 import { type CatchUp, type Leadership, Progress, type RequestID } from '../state-parts.ts';
 import { configurationProposal } from './configuration-entries.ts';
+import { listIfIntact } from './emptied-voters.ts';
 import {
   catchUpOf,
   finishCatchUp,
@@ -182,6 +183,13 @@ function changeConfiguration(
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
   }
   updatePeers(node, leadership, now, out);
+  const changed = leadership.peers.get(change.serverID);
+  if (changed !== undefined) {
+    // Without a catch-up, the server may have been emptied since its last reply.
+    if (!leadership.catchUps.has(change.serverID)) changed.isIntact = false;
+    // The requests that carry this entry then also list the new voter.
+    listIfIntact(node, changed, out);
+  }
   for (const peer of leadership.peers.values()) replicate(node, peer, out);
   resolveConfirmedReads(node, leadership, out);
 }

@@ -9,6 +9,7 @@ import { updateCampaignGuard } from '../election/campaign-guard.ts';
 import { recordLeaderContact, recordRestoreFlag } from '../follower.ts';
 import type { Handler } from '../handler.ts';
 import { trackEntries, truncateLog } from '../membership/configuration-entries.ts';
+import { dropMarkIfCaughtUp, receiveLists } from '../membership/emptied-voters.ts';
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
@@ -34,7 +35,12 @@ export const onAppendEntries: Handler<'appendEntries'> = (
     return replyToAppendEntries(node, requestID, { success: false }, out);
   }
   followLeader(node, request, now, out);
+  const reported = { term: request.term, commitIndex: request.leaderCommitIndex };
+  let isEmptied = false;
   if (isHeartbeat(request)) recordRestoreFlag(node, request);
+  else isEmptied = receiveLists(node, request, now.ms, out);
+  // A snapshot may follow a rejection.
+  if (isEmptied && node.campaignGuard === null) updateCampaignGuard(node, reported, out);
   const lastLog = lastIndexOf(node);
   const rewindIndex = previousMatches(node, request) ? comparisonStart(node, request) : lastLog;
   if (rewindIndex !== null) {
@@ -43,16 +49,18 @@ export const onAppendEntries: Handler<'appendEntries'> = (
   }
   const lastNew = request.prevLogEntry + (request.entries?.length ?? 0);
   // A heartbeat has no log position, and always has a commit index of 0.
-  if (lastNew > 0) {
-    updateCampaignGuard(node, { term: request.term, commitIndex: request.leaderCommitIndex }, out);
-  }
+  if (lastNew > 0) updateCampaignGuard(node, reported, out);
   receiveEntries(node, request, out);
 
   out.push({ kind: 'awaitDurable', index: Math.min(lastNew, node.terms.lastIndex) });
   // Figure 2, step 5: commit only up to the last entry of this request, because later entries in
   // our log may still conflict with the leader's.
   const commitIndex = Math.min(request.leaderCommitIndex, lastNew);
-  applyCommitted(node, commitIndex, out);
+  // An emptied voter must not look ready before it counts, or a rollout would empty the next one.
+  if (!isEmptied) {
+    dropMarkIfCaughtUp(node, request, lastNew, out);
+    applyCommitted(node, commitIndex, out);
+  }
   recordLeaderContact(node, now.ms);
   replyToAppendEntries(node, requestID, { success: true, lastLog }, out);
 };

@@ -2,19 +2,27 @@ import { describe, expect, it } from 'vitest';
 import {
   ackFrom,
   appendReplied,
+  checkLease,
   command,
   completeSend,
   effectsOfKind,
+  headerOf,
   heartbeatReplied,
+  kindsOf,
   markAppended,
   newLeader,
   peerOf,
   recordingLogger,
+  runPosted,
   singleEffect,
   step,
   stepPeerLoop,
   voters,
 } from '../../../dev/fixtures/core.ts';
+import { Effects } from '../effect.ts';
+import { appendHeader } from '../membership/emptied-voters.ts';
+import { decodeLists } from '../membership/known-servers.ts';
+import { returnToProbe } from './replication.ts';
 
 /** Creates a five-voter leader, with heartbeats sent before and after b acknowledges entry 2. */
 function leader() {
@@ -35,6 +43,66 @@ function leader() {
   );
   return { node, leadership, peer, lines, before, after };
 }
+
+describe('readmission of an emptied voter', () => {
+  const marked = { rpcHeader: { ...headerOf('b'), isNew: true }, lastLog: 0 };
+
+  /** Creates a three-voter leader that has committed entry 2 with b, and has listed b. */
+  function listed() {
+    const { node, leadership } = newLeader({ known: { voters: [] } });
+    const peer = peerOf(node, 'b');
+    const heartbeat = () => {
+      peer.heartbeatInFlight = false;
+      const out = stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' });
+      return singleEffect(out, 'sendHeartbeat');
+    };
+    const early = heartbeat();
+    markAppended(node, 2);
+    ackFrom(node, 'b', 2);
+    const listFor = () =>
+      decodeLists(appendHeader(node, peer, node.commitIndex).knownServers ?? null).voters;
+    return { node, leadership, peer, early, heartbeat, listFor };
+  }
+
+  it('lists the voter until the others have committed a new entry', () => {
+    const { node, heartbeat, listFor } = listed();
+    const noop = runPosted(node, heartbeatReplied(node, heartbeat(), marked));
+    expect(singleEffect(noop, 'startAppend').entries).toMatchObject([{ index: 3 }]);
+    markAppended(node, 3);
+    // This reply was sent from the old disk, or is marked.
+    ackFrom(node, 'b', 3);
+    expect([node.commitIndex, listFor()]).toEqual([2, ['a', 'b']]);
+    ackFrom(node, 'c', 3);
+    expect([node.commitIndex, listFor()]).toEqual([3, ['a', 'c']]);
+    heartbeatReplied(node, heartbeat(), { lastLog: 3 });
+    expect([listFor(), [...node.emptiedVoters]]).toEqual([['a', 'b', 'c'], []]);
+  });
+
+  it('requires another entry if the reply to the readmission may have been lost', () => {
+    const { node, peer, heartbeat, listFor } = listed();
+    runPosted(node, heartbeatReplied(node, heartbeat(), marked));
+    markAppended(node, 3);
+    ackFrom(node, 'c', 3);
+    returnToProbe(peer, new Effects());
+    expect(listFor()).toContain('b');
+    const noop = runPosted(node, heartbeatReplied(node, heartbeat(), marked));
+    expect(singleEffect(noop, 'startAppend').entries).toMatchObject([{ index: 4 }]);
+  });
+
+  it('confirms no read and renews no lease with the voter', () => {
+    const { node, leadership, heartbeat } = listed();
+    step(node, { kind: 'verify', requestID: 1 });
+    expect(kindsOf(heartbeatReplied(node, heartbeat(), marked, 10_000))).not.toContain('settle');
+    checkLease(node, 10_000);
+    expect(leadership.isResigning).toBe(true);
+  });
+
+  it('sees no loss in a marked reply to a request from before the voter caught up', () => {
+    const { node, peer, early } = listed();
+    expect(kindsOf(heartbeatReplied(node, early, marked))).not.toContain('post');
+    expect([peer.readmitIndex, [...node.emptiedVoters]]).toEqual([0, []]);
+  });
+});
 
 describe('follower data loss detection', () => {
   it('resets the match index and resends entries when a heartbeat reply reports a shorter log', () => {

@@ -1,14 +1,88 @@
-import type { AppendEntriesResponse } from '../../ports/messages.ts';
+/** How a leader treats a follower that has lost data. */
+import { hasVote } from '../../configuration.ts';
+import type { AppendEntriesResponse, WithRPCHeader } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { InputOf } from '../handler.ts';
+import { isEmptied, reportEmptied } from '../membership/emptied-voters.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
 import type { Progress } from '../state-parts.ts';
 import { returnToProbe, sendNow } from './replication.ts';
+
+type PeerReply = InputOf<'heartbeatReply' | 'appendReply' | 'snapshotReply'>;
+
+/**
+ * Decides whether a reply counts (invariant 41: an emptied voter counts only after readmission).
+ * Only a reply to a request that was sent after `markRound` changes what the leader believes, since
+ * an earlier reply may be stale.
+ */
+export function checkMark(
+  node: NodeState,
+  sent: PeerReply,
+  reply: WithRPCHeader,
+  out: Effects,
+): void {
+  const { peer, round } = sent;
+  const { leadership, server } = peer;
+  const isMarked = reply.getRPCHeader().isNew === true;
+  const isFresh = round > peer.markRound;
+  // A server that is not a member yet may merely have a copy of a voter's ID.
+  const showsLoss = isMarked && peer.joining === null && isEmptied(node, server.id, reply);
+  if (isMarked && isFresh) peer.isIntact = false;
+  if (showsLoss) {
+    if (isFresh || peer.readmitIndex > 0) awaitReadmission(node, sent, out);
+  } else if (peer.readmitIndex > 0 && isFresh) {
+    peer.readmitIndex = 0;
+    node.logger.info({ voter: server.id }, 'readmitted a voter that had lost its data');
+  }
+  if (!isMarked && peer.readmitIndex === 0) peer.markRound = leadership.round;
+  peer.isDiscounted = showsLoss || peer.readmitIndex > 0;
+  if (node.emptiedVoters.size > 0 && !peer.isDiscounted && peer.joining === null) {
+    node.emptiedVoters.delete(server.id);
+  }
+}
+
+/** Appends a no-op, which the other voters must commit without the emptied one. */
+function awaitReadmission(node: NodeState, sent: PeerReply, out: Effects): void {
+  const { peer } = sent;
+  const { leadership, server } = peer;
+  if (peer.readmitIndex === 0) {
+    reportEmptied(node, server.id, sent.receivedAtMs);
+    leadership.commitment.resetMatchIndex(server.id);
+    peer.markRound = leadership.round;
+  }
+  if (peer.readmitIndex === 0 || peer.readmitIndex === Number.POSITIVE_INFINITY) {
+    peer.readmitIndex = lastIndexOf(node) + 1;
+  } else if (sent.kind !== 'heartbeatReply' || lastIndexOf(node) >= peer.readmitIndex) return;
+  // Each heartbeat asks again, because a restore or a transfer may keep the leader from appending.
+  leadership.mustAnnounce = true;
+  out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
+}
+
+/**
+ * Notes that a follower has dropped its mark, so that it can be listed. The request must be one
+ * that ends the mark, because a custom transport may hide the mark itself.
+ */
+export function checkIntact(
+  node: NodeState,
+  sent: InputOf<'appendReply'>,
+  reply: WithRPCHeader,
+  out: Effects,
+) {
+  const { peer, prevIndex, count, commitIndex } = sent;
+  if (peer.isIntact || peer.isDiscounted || reply.getRPCHeader().isNew === true) return;
+  if (prevIndex + count < Math.max(commitIndex, peer.leadership.commitment.startIndex)) return;
+  peer.isIntact = true;
+  const { id } = peer.server;
+  if (node.known.voters.includes(id) || !hasVote(node.configurations.latest, id)) return;
+  out.push({ kind: 'post', input: { kind: 'peerIntact', peer } });
+}
 
 /**
  * Returns true if a follower has lost acknowledged entries because its disk was wiped or rolled
  * back. Resets its match index and resends the entries; otherwise an entry could commit without
  * being stored on a quorum. Only a reply to a request sent after the acknowledgment proves the
- * loss, since earlier replies may be stale.
+ * loss, since earlier replies may be stale. A Go server and a rolled-back disk have no mark, so
+ * nothing else reveals their loss.
  */
 export function detectFollowerDataLoss(
   node: NodeState,
@@ -19,12 +93,14 @@ export function detectFollowerDataLoss(
 ): boolean {
   const { matchIndex, server } = peer;
   if (lastLog >= matchIndex || round <= peer.matchRound) return false;
-  node.logger.error(
-    { peer: server.id, address: server.address, acknowledged: matchIndex, 'last-index': lastLog },
-    'a follower has lost acknowledged entries (disk wiped or rolled back): ' +
-      'stop that server, remove its ID from the cluster, and reset it. A Raft node must return ' +
-      'under a new ID; see docs/operations/disaster-recovery.md#reset-a-server',
-  );
+  if (!peer.isDiscounted) {
+    node.logger.error(
+      { peer: server.id, address: server.address, acknowledged: matchIndex, 'last-index': lastLog },
+      'a follower has lost acknowledged entries (disk wiped or rolled back), and is sent them ' +
+        'again. If it is a voter, it has also forgotten its votes: stop it, remove its ID from ' +
+        'the cluster, and reset it; see docs/operations/disaster-recovery.md#reset-a-server',
+    );
+  }
   peer.leadership.commitment.resetMatchIndex(server.id);
   peer.matchIndex = 0;
   peer.nextIndex = lastLog + 1;

@@ -124,6 +124,10 @@ function sendSnapshot(node: NodeState, peer: Progress, out: Effects): void {
 
 /** Ends pipelining: the next request starts after the last acknowledged entry. */
 export function returnToProbe(peer: Progress, out: Effects): void {
+  // The voter may have been readmitted and emptied again, without a reply that showed it.
+  if (peer.readmitIndex > 0 && peer.readmitIndex <= peer.leadership.commitment.commitIndex) {
+    peer.readmitIndex = Number.POSITIVE_INFINITY;
+  }
   peer.epoch += 1;
   peer.inFlight = 0;
   peer.sending = false;

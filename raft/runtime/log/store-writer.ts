@@ -3,6 +3,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { ServerID } from '../../configuration.ts';
 import { combineAppends } from '../../core/effect.ts';
+import { KNOWN_SERVERS, type KnownServers } from '../../core/membership/known-servers.ts';
 import type { ClusterID, Vote } from '../../core/state-parts.ts';
 import { FORMER_MEMBERS, type FormerMember } from '../../core/validate/former-members.ts';
 import { storeError } from '../../failure.ts';
@@ -178,6 +179,12 @@ export class StoreWriter {
   persistCampaignGuard(guard: CampaignGuard): Promise<void> {
     const { stable } = this.#context.dependencies;
     return this.#enqueue('persistCampaignGuard', () => writeRecord(stable, CAMPAIGN_GUARD, guard));
+  }
+
+  /** Saves this server's mark, and what it knows about the data of the others. */
+  persistKnownServers(known: KnownServers): Promise<void> {
+    const { stable } = this.#context.dependencies;
+    return this.#enqueue('persistKnownServers', () => writeRecord(stable, KNOWN_SERVERS, known));
   }
 
   /** Saves the marker that lets startup detect an interrupted restore. */

@@ -145,6 +145,9 @@ export class EffectRunner {
         return writer.persistFormerMembers(effect.list);
       case 'persistCampaignGuard':
         return writer.persistCampaignGuard(effect.guard);
+      case 'persistKnownServers':
+        this.#cacheUpcomingAppends(list, at);
+        return writer.persistKnownServers(effect.known);
       case 'append':
         this.#cacheEntries(effect.entries);
         return this.#trackWrite(writer.append(effect.entries), 'failed to append to logs');

@@ -259,7 +259,7 @@ describe('inbound RPCs on a running node', () => {
       { success: true, lastLog: 0 },
       { success: true, lastLog: 2 },
     ]);
-    expect(store.writes.slice(-1)).toEqual(['store 1-2']);
+    expect(store.writes.filter((what) => what.startsWith('store'))).toEqual(['store 1-2']);
     await node.cluster.close();
   });
 
@@ -294,14 +294,17 @@ describe('inbound RPCs on a running node', () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
     const { time } = node.cluster;
-    const responses = [1, 2, 3, 4].map((index) =>
+    // A new server drops its mark with a write of its own.
+    sendRequest(node, heartbeat('c', { term: 9, entries: [logOf(1, 9)] }));
+    await time.pass(1);
+    const responses = [2, 3, 4, 5].map((index) =>
       sendRequest(
         node,
         new AppendEntriesRequest({
           rpcHeader: headerOf('c'),
           term: 9,
           prevLogEntry: index - 1,
-          prevLogTerm: index === 1 ? 0 : 9,
+          prevLogTerm: 9,
           entries: [logOf(index, 9)],
           leaderCommitIndex: index - 1,
         }),
@@ -309,10 +312,13 @@ describe('inbound RPCs on a running node', () => {
     );
     await time.pass(1);
     expect(responses.map(([response]) => response?.response)).toMatchObject(
-      [0, 1, 2, 3].map((lastLog) => ({ success: true, lastLog })),
+      [1, 2, 3, 4].map((lastLog) => ({ success: true, lastLog })),
     );
-    expect(store.writes.filter((what) => what.startsWith('store'))).toEqual(['store 1-4']);
-    expect(node.applied).toHaveLength(3);
+    expect(store.writes.filter((what) => what.startsWith('store'))).toEqual([
+      'store 1-1',
+      'store 2-5',
+    ]);
+    expect(node.applied).toHaveLength(4);
     await node.cluster.close();
   });
 

@@ -5,6 +5,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { formatPeer, type ServerAddress } from '../../configuration.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
+import { appendHeader } from '../../core/membership/emptied-voters.ts';
 import { lastEntryOf } from '../../core/node-state.ts';
 import type { Progress } from '../../core/state-parts.ts';
 import {
@@ -189,9 +190,10 @@ export class PeerSenders {
   #send(effect: SendAppend, logs: readonly Log[]): void {
     if (!isCurrent(this.#context, effect)) return;
     const { peer, prevIndex, prevTerm, commitIndex } = effect;
-    const { self } = this.#context.node;
+    const { node } = this.#context;
+    const { self } = node;
     const request = new AppendEntriesRequest({
-      rpcHeader: self.header,
+      rpcHeader: appendHeader(node, peer, commitIndex),
       term: peer.leadership.term,
       leader: self.encodePeer(self.id, self.address),
       prevLogEntry: prevIndex,

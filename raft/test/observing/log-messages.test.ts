@@ -108,7 +108,7 @@ async function restarts(): Promise<void> {
 
 async function brokenDisks(): Promise<void> {
   const follower = await cluster(3);
-  storeOf(follower.follower).onWrite = fail;
+  storeOf(follower.follower).onWrite = (what) => (what.startsWith('store') ? fail() : undefined);
   await follower.apply();
   await follower.time.pass(100);
   await follower.nodes.close();

@@ -2,6 +2,7 @@ import type { Configuration, ServerID } from '../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import type { RPCRequest } from '../../../raft/ports/messages.ts';
+import type { SimDisk } from '../disk/disk.ts';
 import { ExemptionCounts } from './exemptions.ts';
 import { type ConfigurationFact, type EntryFact, hashOfLog, IN_SNAPSHOT } from './log-facts.ts';
 import type { NodeView } from './node-view.ts';
@@ -49,9 +50,13 @@ export class Facts {
   readonly #checks = new PendingChecks((node) => this.configurationsOf(node, Infinity));
   /** The configuration that the latest recovery forced, and the last index of the old cluster. */
   #recovery: ConfigurationFact | null = null;
+  /** Every recovery, because a power loss can bring back the deleted snapshot of an earlier one. */
+  readonly #recoveries: ConfigurationFact[] = [];
   readonly #historyEnds = new Map<NodeView, number>();
   /** The InstallSnapshot requests that each node has not responded to. */
   readonly #installs = new Map<NodeView, Set<RPCRequest>>();
+  /** The disks that each server has started on, in order. */
+  readonly #disks = new Map<ServerID, SimDisk[]>();
   #newestTermLed = 0;
   #acknowledgedUpTo = 0;
 
@@ -207,7 +212,20 @@ export class Facts {
     this.restoreAnnouncedMs.delete(node.id);
     this.#installs.delete(node);
     this.#checks.forget(node);
+    const disks = this.#disks.get(node.id) ?? [];
+    if (disks.at(-1) !== node.disk || node.disk.wasRolledBack) disks.push(node.disk);
+    this.#disks.set(node.id, disks);
     if (node.disk.wasRolledBack && endOf(node.disk.durable).index === 0) this.#startedEmpty(node);
+  }
+
+  /** How often a server has started on another disk, or on one that was rolled back. */
+  diskLossesOf(id: ServerID): number {
+    return Math.max(this.disksOf(id).length - 1, 0);
+  }
+
+  /** Every disk that a server has started on. A disk that was replaced keeps its last contents. */
+  disksOf(id: ServerID): readonly SimDisk[] {
+    return this.#disks.get(id) ?? [];
   }
 
   #startedEmpty(node: NodeView): void {
@@ -233,6 +251,7 @@ export class Facts {
   /** Records that an operator makes `node` the sole voter after the entry at `recovery.index`. */
   recordRecovery(node: NodeView, recovery: ConfigurationFact): void {
     this.#recovery = recovery;
+    this.#recoveries.push(recovery);
     this.#historyEnds.delete(node);
   }
 
@@ -264,9 +283,8 @@ export class Facts {
     const logged = this.#configurations.findLast(
       (fact) => fact.index <= index && this.committedAt(fact.index)?.term === fact.term,
     );
-    const forced = this.#recovery;
-    const isForced =
-      forced !== null && forced.index <= index && forced.index >= (logged?.index ?? 0);
+    const forced = this.#recoveries.findLast((recovery) => recovery.index <= index);
+    const isForced = forced !== undefined && forced.index >= (logged?.index ?? 0);
     return (isForced ? forced : logged)?.configuration;
   }
 

@@ -46,7 +46,7 @@ export interface Watcher {
   /** A node responded to a request with an error. Pipelined requests may not be reported. */
   errorSent?(node: NodeView, request: RPCRequest): void;
   /** A node read a reply. */
-  replyReceived?(node: NodeView): void;
+  replyReceived?(node: NodeView, reply: RPCReply): void;
   /** A node's connection attempt to `to` was refused. */
   dialRefused?(node: NodeView, to: NodeView | undefined): void;
   /** A node issued a disk write. */
@@ -241,7 +241,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   replyReceived(to: ServerAddress, reply: RPCReply): void {
     const node = this.#node(to);
     this.facts.replies.replyReceived(node.id, reply, this.facts.nowMs);
-    for (const handler of this.#handlersFor('replyReceived')) handler(node);
+    for (const handler of this.#handlersFor('replyReceived')) handler(node, reply);
   }
 
   /** A connection that a node opened was refused. */

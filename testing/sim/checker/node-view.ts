@@ -14,6 +14,7 @@ type RaftView = Pick<
   | 'getConfiguration'
   | 'leader'
   | 'stats'
+  | 'status'
 >;
 
 /** The read-only view of a node available to invariants. */

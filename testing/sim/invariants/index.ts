@@ -38,6 +38,7 @@ import { persistBeforeReply } from './log/persist-before-reply.ts';
 import { requestsHaveLimits } from './log/requests-have-limits.ts';
 import { termsBeginWithANoop } from './log/terms-begin-with-a-noop.ts';
 import { acknowledgedChangesCommitted } from './membership/acknowledged-changes-committed.ts';
+import { intactServersCount } from './membership/intact-servers-count.ts';
 import { latestConfigurationActive } from './membership/latest-configuration-active.ts';
 import { newVotersHaveCaughtUp } from './membership/new-voters-have-caught-up.ts';
 import { oneClusterID } from './membership/one-cluster-id.ts';
@@ -134,4 +135,5 @@ export const invariants: readonly Invariant[] = [
   postponedElectionsBounded,
   restoresAreConfirmed,
   noCampaignWhileReplaying,
+  intactServersCount,
 ];

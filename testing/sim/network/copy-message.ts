@@ -20,12 +20,12 @@ const headers = new WeakMap<RPCHeader, RPCHeader>();
 /** Cached header copies for legacy nodes, which do not support cluster IDs. */
 const legacyHeaders = new WeakMap<RPCHeader, RPCHeader>();
 
-/** Copies a header. Drops the cluster ID for legacy nodes, since Go neither sends nor reads it. */
+/** Copies a header. For legacy nodes, drops the fields that Go neither sends nor reads. */
 function copyHeader(header: RPCHeader, isLegacy: boolean): RPCHeader {
   const copies = isLegacy ? legacyHeaders : headers;
   const known = copies.get(header);
   if (known !== undefined) return known;
-  const { clusterID: _, ...old } = header;
+  const { clusterID: _id, isNew: _isNew, knownServers: _known, ...old } = header;
   const copy = Object.freeze(unshare(isLegacy ? old : { ...header }));
   copies.set(header, copy);
   return copy;
@@ -53,6 +53,10 @@ function text(bytes: Uint8Array | null): string {
 
 /** Formats a message as one short line. */
 export function describeMessage(message: RPCRequest | RPCReply): string {
+  return describeBody(message) + (message.rpcHeader.isNew === true ? ' new' : '');
+}
+
+function describeBody(message: RPCRequest | RPCReply): string {
   switch (message.kind) {
     case 'AppendEntriesRequest': {
       const { term, prevLogEntry, prevLogTerm, entries, leaderCommitIndex } = message;

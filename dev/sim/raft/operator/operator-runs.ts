@@ -17,6 +17,8 @@ import type { SimulationOptions } from '../run-options.ts';
 const OPERATOR_FRACTION = 0.15;
 /** Fraction of the runs with an operator whose cluster has no ID. */
 const MIGRATED_FRACTION = 0.3;
+/** Fraction of the runs with an operator in which emptied servers keep their IDs. */
+const REUSE_FRACTION = 0.6;
 /** Long enough for several procedures, each of which may need an election. */
 const DURATION_MS = 4_000;
 
@@ -66,7 +68,9 @@ export function operatorRun(seed: number): SimulationOptions {
   const profile = drawCluster(random);
   // With more frequent faults, few procedures would finish.
   const faultIntervalMs = oneOf(random, [150, 300, 600]);
-  return { seed, hasOperator: true, durationMs: DURATION_MS, faults, faultIntervalMs, profile };
+  const reusesIDs = random.next() < REUSE_FRACTION ? 'if-known' : 'never';
+  const run = { seed, hasOperator: true, durationMs: DURATION_MS };
+  return { ...run, faults, faultIntervalMs, profile, reusesIDs };
 }
 
 /** Like {@link operatorRun}, in a cluster that has migrated from Go and has no cluster ID. */

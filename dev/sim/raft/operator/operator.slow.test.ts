@@ -45,15 +45,19 @@ it('maintains a cluster that has no cluster ID', async () => {
   }
 });
 
-it('reports lost writes if emptied servers keep their IDs, and none with new IDs', async () => {
+it('reports lost writes if emptied Go servers keep their IDs, and none without Go servers', async () => {
   for (let seed = 1; seed <= 200; seed += 1) {
     const run = operatorRun(seed);
-    const profile = { ...run.profile, ...CHEAP_CLUSTER };
+    const profile = { ...run.profile, ...CHEAP_CLUSTER, oldNodes: true };
     const options = { ...run, faults: [], durationMs: 10_000, profile };
-    const { violation } = await runSimulation({ ...options, reusesIDs: true, traceLines: 0 });
+    const { violation } = await runSimulation({ ...options, reusesIDs: 'always', traceLines: 0 });
     // This invariant fails when a server is elected without a committed entry.
     if (violation?.invariant !== 'leader-completeness') continue;
-    const result = await runSimulation(options);
+    const result = await runSimulation({
+      ...options,
+      profile: { ...profile, oldNodes: false },
+      reusesIDs: 'if-known',
+    });
     expect(result.violation, describeFailure(result)).toBeNull();
     return;
   }

@@ -26,7 +26,8 @@ const FIRST_BACKUP_NUMBER = -1000;
 
 /**
  * Performs random maintenance procedures, one after another, while faults are injected
- * independently. A server that loses its data returns under a new ID. Former members keep running.
+ * independently. A server that loses its data returns under a new ID or its old one. Former members
+ * keep running.
  */
 export class Operator {
   readonly #cluster: SupervisedCluster;
@@ -109,6 +110,8 @@ export class Operator {
     this.#note(`loses the disk of voter ${node.id}`);
     const replacement = this.#replaceDisk(node);
     yield randomInteger(this.#random, 1, MAX_DOWN_MS);
+    // Under its old ID, it needs no operator.
+    if (replacement === node && this.#random.next() < 0.7) return;
     while (!(yield* this.#change('remove', [node], false))) yield RETRY_MS;
     yield* this.#add([replacement]);
   }

@@ -1,12 +1,50 @@
+import { bootstrapCluster, hasExistingState } from '../../../../raft/bootstrap.ts';
+import { Configuration } from '../../../../raft/configuration.ts';
+import {
+  KNOWN_SERVERS,
+  type KnownServers,
+} from '../../../../raft/core/membership/known-servers.ts';
+import { parseRecord } from '../../../../raft/ports/stable.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import { loadOrRecordServerID } from '../../../../raft/server-id.ts';
-import { endOf, hasMajority } from '../../../../testing/sim/checker/reference-rules.ts';
+import { endOf, hasMajority, isVoter } from '../../../../testing/sim/checker/reference-rules.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
+function knownServersOf({ stableDisk }: SimNode): KnownServers | null {
+  const bytes = stableDisk.durable.bytes(KNOWN_SERVERS.name);
+  return bytes?.length ? parseRecord(KNOWN_SERVERS, bytes) : null;
+}
+
+/** True until a server that started empty has caught up, or has been readmitted. */
+const isNew = (node: SimNode): boolean =>
+  knownServersOf(node)?.isNew ?? !node.world.profile.oldNodes;
+
+/**
+ * True if the rule for emptied voters covers `node`: every server that takes it for a voter has
+ * heard that it had data, and none of them is running Go.
+ */
+function isKnownToAll({ nodes, world }: SupervisedCluster, node: SimNode): boolean {
+  const { facts } = world.checker;
+  const takesForVoter = (other: SimNode): boolean =>
+    facts.configurationsOf(other).some(({ configuration }) => isVoter(configuration, node.id));
+  const members = facts.committedConfiguration(facts.committedUpTo);
+  // A server that lags will learn of the vote later.
+  const others = nodes.filter(
+    (other) =>
+      other !== node &&
+      (takesForVoter(other) ||
+        (members !== undefined && isVoter(members, node.id) && isVoter(members, other.id))),
+  );
+  return (
+    !world.profile.oldNodes &&
+    others.every((other) => knownServersOf(other)?.voters.includes(node.id))
+  );
+}
+
 /**
  * True if the cluster still has a quorum without `node`: no membership change is in progress, and
- * the other servers that have stored the current configuration are a majority of its voters.
+ * the other intact servers that have stored the current configuration are a majority of its voters.
  */
 export function canLose(cluster: SupervisedCluster, node: SimNode): boolean {
   const { facts } = cluster.world.checker;
@@ -18,26 +56,38 @@ export function canLose(cluster: SupervisedCluster, node: SimNode): boolean {
   if (index > raft.commitIndex()) return false;
   if (cluster.nodes.some((one) => latestIndexOf(one) > index)) return false;
   const others = cluster.nodes.filter(
-    (one) => one !== node && latestIndexOf(one) === index && endOf(one.disk.durable).index >= index,
+    (one) =>
+      one !== node &&
+      !isNew(one) &&
+      latestIndexOf(one) === index &&
+      endOf(one.disk.durable).index >= index,
   );
   return hasMajority(current.configuration(), (id) => others.some((one) => one.id === id));
 }
 
-/** Replaces a server that has lost its data with an empty server that has a new ID. */
+/** When an emptied server keeps its ID. Only `always` is unsafe. */
+export type IDReuse = 'never' | 'if-known' | 'always';
+
+/** Replaces a server that has lost its data with an empty one. */
 export class Replacements {
-  readonly #reusesIDs: boolean;
+  readonly #reuse: IDReuse;
+  #hasReplaced = false;
+  /** An emptied server that bootstraps again with the initial voters, as most Go services do. */
+  #bootstrap: { readonly node: SimNode; readonly configuration: Configuration } | null = null;
   /** The two parts of each replacement's ID. */
   readonly #ids = new Map<SimNode, { readonly name: string; readonly suffix: string }>();
 
-  /** @param reusesIDs keeps the old ID instead, which is unsafe */
-  constructor(reusesIDs: boolean) {
-    this.#reusesIDs = reusesIDs;
+  constructor(reuse: IDReuse) {
+    this.#reuse = reuse;
   }
 
   /** Destroys a server's data. Returns the server that takes its place, without starting it. */
   replace(cluster: SupervisedCluster, old: SimNode): SimNode {
-    if (this.#reusesIDs) {
+    const isFirst = !this.#hasReplaced;
+    this.#hasReplaced = true;
+    if (this.#keepsID(cluster, old)) {
       old.wipe('kill');
+      if (isFirst) this.#planBootstrap(old);
       return old;
     }
     const { network, profile } = cluster.world;
@@ -51,6 +101,35 @@ export class Replacements {
     if (network.legacyNodes.has(old.address)) network.legacyNodes.add(node.address);
     node.emptyDisks();
     return node;
+  }
+
+  #keepsID(cluster: SupervisedCluster, old: SimNode): boolean {
+    if (this.#reuse !== 'if-known') return this.#reuse === 'always';
+    // A second empty server could elect one that has bootstrapped again.
+    if (this.#bootstrap !== null && isNew(this.#bootstrap.node)) return false;
+    this.#bootstrap = null;
+    return isKnownToAll(cluster, old);
+  }
+
+  #planBootstrap(node: SimNode): void {
+    const { facts } = node.world.checker;
+    const configuration = facts.committedConfiguration(1) ?? new Configuration();
+    // A server that bootstraps alone starts a cluster of its own.
+    if (configuration.servers.length < 2 || !isVoter(configuration, node.id)) return;
+    const members = facts.committedConfiguration(facts.committedUpTo) ?? configuration;
+    if (!isVoter(members, node.id) || node.newRandom().next() < 0.5) return;
+    this.#bootstrap = { node, configuration };
+  }
+
+  /** Bootstraps an emptied server again, if that is planned. */
+  async bootstrapAgain(node: SimNode, parts: NodeDependencies): Promise<void> {
+    const { config, logs, stable, snaps, trans } = parts;
+    const planned = this.#bootstrap;
+    if (planned?.node !== node || (await hasExistingState(logs, stable, snaps))) return;
+    // It may have been removed while it was down, and `addVoter` refuses a bootstrapped server.
+    if (node.world.checker.facts.historyEndOf(node) !== undefined) return;
+    node.world.write?.(node.id, 'bootstraps again');
+    await bootstrapCluster(config, logs, stable, snaps, trans, planned.configuration);
   }
 
   /** Loads a starting replacement's ID from its store, and checks that the ID never changes. */

@@ -1,18 +1,20 @@
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { NodeView } from '../../checker/node-view.ts';
+import type { SimDisk } from '../../disk/disk.ts';
 
 /**
  * A server votes for at most one candidate per term, even across crashes. Both its replies and its
- * persisted votes are checked.
+ * persisted votes are checked. Each disk counts as its own server, since an emptied voter cannot
+ * know its earlier votes.
  */
 export const oneVotePerTerm: Invariant = {
   name: 'one-vote-per-term',
   source: "Raft paper, §5.2 and Figure 2 (votedFor is persistent); Ongaro's thesis, §3.8",
   watch(_facts, violated) {
-    const votesByServer = new Map<string, Map<string, string>>();
-    const check = ({ id }: NodeView, ballot: string, candidate: string): void => {
-      const votes = votesByServer.get(id) ?? new Map<string, string>();
-      votesByServer.set(id, votes);
+    const votesByServer = new Map<SimDisk, Map<string, string>>();
+    const check = ({ id, stableDisk }: NodeView, ballot: string, candidate: string): void => {
+      const votes = votesByServer.get(stableDisk) ?? new Map<string, string>();
+      votesByServer.set(stableDisk, votes);
       const before = votes.get(ballot) ?? candidate;
       votes.set(ballot, before);
       if (before !== candidate)

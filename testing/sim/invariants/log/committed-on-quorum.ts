@@ -4,10 +4,10 @@ import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { EntryFact } from '../../checker/log-facts.ts';
 import type { NodeView } from '../../checker/node-view.ts';
 import { decidesAlone } from '../../checker/sole-voter.ts';
+import type { SimDisk } from '../../disk/disk.ts';
 
-/** True when the entry is on the durable disk of the node, or a durable snapshot covers it. */
-function holds(node: NodeView, { index, term }: EntryFact): boolean {
-  const { durable } = node.disk;
+/** True when the entry is durable on the disk, or a durable snapshot covers it. */
+function holds({ durable }: SimDisk, { index, term }: EntryFact): boolean {
   return durable.snapshotIndex >= index || durable.termAt(index) === term;
 }
 
@@ -29,12 +29,12 @@ export const committedOnQuorum: Invariant = {
         const { node, entry } = newest;
         newest = null;
         const { index, term } = entry;
-        // A machine may be replaced by another with the same ID while its reply is in flight.
+        // A disk may be replaced while its reply is in flight.
         const isHeldBy = (id: ServerID): boolean =>
-          facts.nodes.some((holder) => holder.id === id && holds(holder, entry));
+          facts.disksOf(id).some((disk) => holds(disk, entry));
         const report = (): void =>
           violated(`${node.id} commits ${index} of term ${term}, which is not on a quorum's disks`);
-        const isSoleVoter = holds(node, entry) && decidesAlone(facts, node, index);
+        const isSoleVoter = holds(node.disk, entry) && decidesAlone(facts, node, index);
         if (!isSoleVoter) facts.requireMajority(node, isHeldBy, report);
         const { raft } = node;
         if (raft?.state() === RaftState.Leader && raft.currentTerm() > term) {

@@ -1,0 +1,150 @@
+/**
+ * Recognizes a voter that has lost its data but kept its ID (invariant 41: an emptied voter counts
+ * only after readmission). `replication/lost-disk.ts` readmits it.
+ *
+ * A server that starts empty marks its messages as new until it has caught up with a leader. The
+ * leader lists the voters that have dropped the mark, and every server saves that list. A marked
+ * message from a listed voter therefore proves a loss, and no other message is ever discounted.
+ */
+import { bytesEqual } from '../../../internal/bytes.ts';
+import { isBytes } from '../../../internal/type-guards.ts';
+import { hasVote, type ServerID } from '../../configuration.ts';
+import type { AppendEntriesRequest, RPCHeader, WithRPCHeader } from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../node-state.ts';
+import type { Progress } from '../state-parts.ts';
+import { decodeLists, encodeLists, type KnownServers } from './known-servers.ts';
+
+/** The log message about an emptied voter, from the voter itself, a leader or a candidate. */
+export const EMPTIED_VOTER =
+  'a voter has lost its data, and does not count until a leader has readmitted it. If the intact ' +
+  'voters are not a majority, writes stop until they are, or until an operator recovers the ' +
+  'cluster; see docs/operations/disaster-recovery.md#a-disk-is-lost';
+
+/** Applies a change to the known servers, and saves them if they differ. */
+function update(node: NodeState, change: Partial<KnownServers>, out: Effects): void {
+  const known = { ...node.known, ...change };
+  if (JSON.stringify(known) === JSON.stringify(node.known)) return;
+  node.known = known;
+  node.leaderHeader = null;
+  out.push({ kind: 'persistKnownServers', known });
+}
+
+/** Lists `added`, and drops the servers that can no longer vote, since their IDs may be reused. */
+function listVoters(node: NodeState, added: readonly ServerID[], out: Effects): void {
+  const { latest, committed } = node.configurations;
+  const voters = new Set(
+    node.known.voters.filter((id) => hasVote(latest, id) || hasVote(committed, id)),
+  );
+  for (const id of added) if (id !== node.self.id) voters.add(id);
+  update(node, { voters: [...voters].sort() }, out);
+}
+
+/** Drops this server's mark permanently. */
+export function dropMark(node: NodeState, out: Effects): void {
+  if (!node.known.isNew) return;
+  const { isNew: _, ...header } = node.self.header;
+  node.self.header = header;
+  node.emptiedVoters.delete(node.self.id);
+  update(node, { isNew: false }, out);
+}
+
+/** Returns true if the sender of a message has had data, and has lost it. */
+export function isEmptied(node: NodeState, id: ServerID, message: WithRPCHeader): boolean {
+  return message.getRPCHeader().isNew === true && node.known.voters.includes(id);
+}
+
+/** Reports an emptied voter in the log and the status. */
+export function reportEmptied(node: NodeState, id: ServerID, nowMs: number): void {
+  node.emptiedVoters.add(id);
+  node.limitedLogger.error(`emptied ${id}`, nowMs, { voter: id }, EMPTIED_VOTER);
+}
+
+/** Returns the voters that this server has found emptied, and has not seen readmitted. */
+export function emptiedVotersOf({ emptiedVoters, configurations, self }: NodeState): ServerID[] {
+  // An emptied server may not know yet that it is a voter.
+  return [...emptiedVoters].filter((id) => id === self.id || hasVote(configurations.latest, id));
+}
+
+/** Returns false if a reply to a candidate comes from an emptied voter. */
+export function voteCounts(
+  node: NodeState,
+  from: ServerID,
+  reply: WithRPCHeader,
+  nowMs: number,
+): boolean {
+  const counts = !isEmptied(node, from, reply);
+  if (counts) node.emptiedVoters.delete(from);
+  else reportEmptied(node, from, nowMs);
+  return counts;
+}
+
+/**
+ * Adds the leader's list to a follower's own, because a new leader may have missed a voter. Returns
+ * true if the leader lists this server although it is new.
+ */
+export function receiveLists(
+  node: NodeState,
+  { rpcHeader }: AppendEntriesRequest,
+  nowMs: number,
+  out: Effects,
+): boolean {
+  const { self, configurations, emptiedVoters } = node;
+  // A custom transport may have mangled a field that it does not know.
+  const bytes = isBytes(rpcHeader.knownServers) ? rpcHeader.knownServers : null;
+  let last = node.lastLists;
+  if (last?.committed !== configurations.committed || !bytesEqual(last.bytes, bytes)) {
+    const { voters } = decodeLists(bytes);
+    listVoters(node, voters, out);
+    last = { bytes, committed: configurations.committed, namesSelf: voters.includes(self.id) };
+    node.lastLists = last;
+  }
+  if (emptiedVoters.size > 0) emptiedVoters.clear();
+  const isListed = node.known.isNew && last.namesSelf;
+  if (isListed) reportEmptied(node, self.id, nowMs);
+  return isListed;
+}
+
+/** Drops the mark if an accepted request, which ends at `lastIndex`, has caught this server up. */
+export function dropMarkIfCaughtUp(
+  node: NodeState,
+  { entries, prevLogTerm, term, leaderCommitIndex }: AppendEntriesRequest,
+  lastIndex: number,
+  out: Effects,
+): void {
+  if (!node.known.isNew || lastIndex < leaderCommitIndex) return;
+  if ((entries?.at(-1)?.term ?? prevLogTerm) === term) dropMark(node, out);
+}
+
+/** Lists a voter that has caught up with this leader. */
+export function listIfIntact(node: NodeState, peer: Progress, out: Effects): void {
+  const { id } = peer.server;
+  // The ID of a removed server may have been reused by now.
+  if (node.leadership !== peer.leadership || peer.removedFromConfiguration) return;
+  if (peer.isIntact && hasVote(node.configurations.latest, id)) listVoters(node, [id], out);
+}
+
+/** Drops the servers whose removal or demotion this leader has committed. */
+export function unlistFormerVoters(node: NodeState, out: Effects): void {
+  listVoters(node, [], out);
+}
+
+/**
+ * Returns the header of a request with entries or a commit index. Once the other voters have
+ * committed an emptied voter's no-op, its list leaves that voter out, which readmits it.
+ */
+export function appendHeader(node: NodeState, peer: Progress, commitIndex: number): RPCHeader {
+  const { self } = node;
+  if (peer.readmitIndex > 0 && commitIndex >= peer.readmitIndex) {
+    return headerWithout(node, peer.server.id);
+  }
+  if (node.leaderHeader?.base !== self.header) {
+    node.leaderHeader = { base: self.header, header: headerWithout(node, null) };
+  }
+  return node.leaderHeader.header;
+}
+
+function headerWithout({ self, known }: NodeState, readmitted: ServerID | null): RPCHeader {
+  const voters = [self.id, ...known.voters].filter((id) => id !== readmitted);
+  return { ...self.header, knownServers: encodeLists({ ...known, voters }) };
+}

@@ -1,0 +1,173 @@
+import { describe, expect, it } from 'vitest';
+import { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { bootstrapCluster } from '../../bootstrap.ts';
+import { Configuration } from '../../configuration.ts';
+import { KNOWN_SERVERS } from '../../core/membership/known-servers.ts';
+import { AppendEntriesRequest, type RPCHeader } from '../../ports/messages.ts';
+import { recoverCluster } from '../../recover-cluster.ts';
+
+const PRICE =
+  /has lost its data.*writes stop until they are, or until an operator recovers.*#a-disk/;
+
+const listOf = (...nodes: readonly TestNode[]): Configuration =>
+  new Configuration(nodes.map(({ id, address }) => ({ id, address })));
+
+/** Starts `count` voters, and returns them with the leader first. */
+async function started(count: number) {
+  const nodes = await new TestCluster().start(count);
+  const a = await nodes.leader();
+  await nodes.time.pass(100);
+  const [b, c = b] = nodes.nodes.filter((node) => node !== a);
+  if (b === undefined || c === undefined) throw new Error('expected a follower');
+  return { nodes, time: nodes.time, a, b, c };
+}
+
+async function start(nodes: TestCluster, node: TestNode): Promise<void> {
+  node.prepareRestart();
+  nodes.connect();
+  await node.start();
+}
+
+/** Stops a server, and returns a stopped one with the same ID and no data. */
+async function empty(nodes: TestCluster, old: TestNode): Promise<TestNode> {
+  await nodes.time.result(old.stop());
+  const node = new TestNode(nodes.time, old.id, 7, {});
+  nodes.nodes[nodes.nodes.indexOf(old)] = node;
+  return node;
+}
+
+function bootstrap(node: TestNode, configuration: Configuration): Promise<void> {
+  const { config, logs, store, snaps, transport } = node;
+  return bootstrapCluster(config, logs, store, snaps, transport, configuration);
+}
+
+async function expectNoElection({ time }: TestCluster, ...running: readonly TestNode[]) {
+  await time.pass(3000);
+  expect(running.flatMap(({ lines }) => lines).filter((line) => /election won/.test(line))).toEqual(
+    [],
+  );
+}
+
+describe('a voter that restarts empty under its old ID', () => {
+  it.each([false, true])('elects no leader that lacks a write (bootstraps: %s)', async (again) => {
+    const { nodes, time, a, b: old, c } = await started(3);
+    await time.result(c.stop());
+    await time.result(a.raft.apply(utf8('precious')));
+    await time.result(a.stop());
+    const b = await empty(nodes, old);
+    if (again) await bootstrap(b, listOf(...nodes.nodes));
+    for (const node of [b, c]) await start(nodes, node);
+    await expectNoElection(nodes, b, c);
+    expect(c.raft.status().emptiedVoters).toEqual([b.id]);
+    expect(c.lines.filter((line) => PRICE.test(line))).toHaveLength(1);
+
+    await start(nodes, a);
+    await nodes.waitForConvergence(1);
+    await time.pass(100);
+    expect(nodes.nodes.flatMap(({ raft }) => raft.status().emptiedVoters)).toEqual([]);
+    await time.result(a.stop());
+    await time.result((await nodes.leader([b, c])).raft.apply(utf8('later')));
+    await nodes.waitForConvergence(2, [b, c]);
+    await nodes.close();
+  });
+
+  it('does not elect a former member, even after its own removal', async () => {
+    const { nodes, time, a, b: old, c } = await started(3);
+    await time.result(c.stop());
+    await time.result(a.raft.removeServer(c.id));
+    await time.result(a.raft.removeServer(old.id));
+    const b = await empty(nodes, old);
+    for (const node of [b, c]) await start(nodes, node);
+    await expectNoElection(nodes, b, c);
+    await nodes.close();
+  });
+
+  it('neither commits nor applies entries while the other follower is down', async () => {
+    const { nodes, time, a, b: old, c } = await started(3);
+    const b = await empty(nodes, old);
+    await time.result(c.stop());
+    await start(nodes, b);
+    expect(await time.error(a.raft.apply(utf8('unsafe')))).not.toBeNull();
+    expect(b.raft.lastIndex()).toBeGreaterThan(2);
+    expect(b.raft.status()).toMatchObject({ commitIndex: 0, emptiedVoters: [b.id] });
+    expect(a.raft.status().emptiedVoters).toEqual([b.id]);
+    await nodes.close();
+  });
+
+  it('stops a cluster of two until the intact voter is recovered', async () => {
+    const { nodes, time, a, b: old } = await started(2);
+    await time.result(a.raft.apply(utf8('precious')));
+    await start(nodes, await empty(nodes, old));
+    await time.pass(3000);
+    expect(a.isLeader).toBe(false);
+    await time.result(a.stop());
+    const b = await empty(nodes, nodes.nodes.find((node) => node !== a) ?? old);
+    a.prepareRestart();
+    await recoverCluster(a.config, a.fsm, a.logs, a.store, a.snaps, a.transport, listOf(a));
+    for (const node of [a, b]) await start(nodes, node);
+    await time.result((await nodes.leader([a])).raft.addVoter(b.id, b.address));
+    await nodes.waitForConvergence(1);
+    await nodes.close();
+  });
+
+  it.each([false, true])(
+    'can be added again by a sole voter (unchecked: %s)',
+    async (unchecked) => {
+      const { nodes, time, a, b: old } = await started(2);
+      await time.result(a.raft.removeServer(old.id));
+      const b = await empty(nodes, old);
+      await start(nodes, b);
+      await time.result(a.raft.addVoter(b.id, b.address, 0, { unchecked }));
+      await time.result(a.raft.apply(utf8('both')));
+      expect(a.lines.filter((line) => PRICE.test(line))).toEqual([]);
+      await nodes.close();
+    },
+  );
+
+  it('is recognized if only its stable store has survived', async () => {
+    const { nodes, time, a, b, c } = await started(3);
+    for (const node of [a, b]) await time.result(node.stop());
+    await b.logs.deleteRange(1, await b.logs.lastIndex());
+    await start(nodes, b);
+    await expectNoElection(nodes, b, c);
+    await nodes.close();
+  });
+
+  it.each([
+    ['drops', null],
+    ['mangles', { 0: 123 }],
+  ])('is repaired by a leader whose transport %s the list', async (_, knownServers) => {
+    const { nodes, time, a, b: old } = await started(3);
+    await time.result(a.raft.apply(utf8('precious')));
+    const b = await empty(nodes, old);
+    const send = a.transport.appendEntries.bind(a.transport);
+    a.transport.appendEntries = (id, address, request) => {
+      const rpcHeader: RPCHeader = Object.assign({ ...request.rpcHeader }, { knownServers });
+      return send(id, address, new AppendEntriesRequest({ ...request, rpcHeader }));
+    };
+    await start(nodes, b);
+    await nodes.waitForConvergence(1);
+    await nodes.close();
+  });
+});
+
+describe('the record of known servers', () => {
+  it('is not needed by data from an earlier release, which is intact', async () => {
+    const { nodes, time, a, b, c } = await started(3);
+    for (const node of [a, b]) await time.result(node.stop());
+    await b.store.set(KNOWN_SERVERS.key, new Uint8Array());
+    await start(nodes, b);
+    await nodes.leader([b, c]);
+    await nodes.close();
+  });
+
+  it('is read in its first format', async () => {
+    const { nodes, time, a, b, c } = await started(3);
+    for (const node of [a, b]) await time.result(node.stop());
+    await b.store.set(KNOWN_SERVERS.key, utf8(`{"isNew":true,"voters":["${a.id}"]}`));
+    await start(nodes, b);
+    await expectNoElection(nodes, b, c);
+    await nodes.close();
+  });
+});
