@@ -97,9 +97,8 @@ it.each(['newWALStore', 'newLMDBStore'] as const)(
     const bits = bitsInUse(await readFile(join(path, 'data.mdb')))
       .filter((bit) => bit % STEP === 0)
       .map(String);
-    // An empty PATH avoids spawning `flock` thousands of times.
     const args = [program, opener, path, ...bits];
-    const options = { env: { PATH: '' }, encoding: 'utf8', timeout: TEST_MS } as const;
+    const options = { encoding: 'utf8', timeout: TEST_MS } as const;
     const { stdout, signal } = spawnSync(process.execPath, args, options);
     const lines = stdout.trim().split('\n');
     expect(lines.length, `${signal} at bit ${bits[lines.length]}`).toBe(bits.length);

@@ -13,9 +13,10 @@ import { OWNER_FILE } from './directory-lock.ts';
 
 /** Runs one action per input line and prints its result. */
 const PROGRAM = `
-import { cpSync } from 'node:fs';
+import { cpSync, readdirSync, readlinkSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { Worker, isMainThread, workerData } from 'node:worker_threads';
+import koffi from 'koffi';
 import { newLMDBStore } from './store/lmdb/index.ts';
 import { newWALStore } from './store/wal/index.ts';
 
@@ -32,6 +33,11 @@ const acts = {
   compact: () => store.deleteRange(1, 1),
   close: () => store.close(),
   copy: () => cpSync(path, path + '-copy', { recursive: true }),
+  unlock() {
+    const isOwner = (fd) => { try { return readlinkSync('/proc/self/fd/' + fd).endsWith('/owner'); } catch {} };
+    const LOCK_UN = 8;
+    koffi.load(null).func('int flock(int, int)')(Number(readdirSync('/proc/self/fd').find(isOwner)), LOCK_UN);
+  },
   terms: async () => {
     const found = [];
     for (let i = 1; i <= store.lastIndex(); i += 1) found.push((await store.getLog(i)).term);
@@ -68,9 +74,10 @@ afterEach(async () => {
 });
 
 /** Spawns the program and returns a function that runs one action in it. */
-function start(environment: NodeJS.ProcessEnv = process.env, path = join(directory, 'store')) {
+function start(path = join(directory, 'store')) {
   const child = spawn(process.execPath, [program, path, opener], {
-    env: environment,
+    // The lock must not depend on any installed program.
+    env: { ...process.env, PATH: '' },
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   children.push(child);
@@ -82,9 +89,6 @@ function start(environment: NodeJS.ProcessEnv = process.env, path = join(directo
 }
 
 describe('an open store directory', () => {
-  // Without `flock`, only the owner ID protects the directory; the next suite covers that.
-  beforeEach((context) => needs(context, 'flock'));
-
   it('stays locked when the owner copies it, and unlocks when the owner is killed', async () => {
     const owner = start();
     const other = start();
@@ -104,7 +108,7 @@ describe('an open store directory', () => {
     expect(await owner('thread')).toBe('ERR_STORE_LOCKED');
     const link = join(directory, 'link');
     await symlink(join(directory, 'store'), link);
-    expect(await start(process.env, link)('open')).toMatch(/^ERR_STORE_LOCKED/);
+    expect(await start(link)('open')).toMatch(/^ERR_STORE_LOCKED/);
   });
 });
 
@@ -113,13 +117,14 @@ describe.each(['newWALStore', 'newLMDBStore'])('%s after losing the directory lo
     opener = name;
   });
 
-  // An empty PATH hides `flock`, and copying the directory releases LMDB's own lock.
-  const lockless = { ...process.env, PATH: '' };
+  beforeEach((context) => needs(context, '/proc'));
 
+  /** A network file system can lose a lock. Copying the directory releases LMDB's own lock. */
   async function twoOwners() {
-    const old = start(lockless);
-    const young = start(lockless);
-    for (const act of ['open', 'append 1', 'append 1', 'copy']) expect(await old(act)).toBe('done');
+    const old = start();
+    const young = start();
+    for (const act of ['open', 'append 1', 'append 1', 'unlock', 'copy'])
+      expect(await old(act)).toBe('done');
     expect(await young('open')).toBe('done');
     return { old, young };
   }
@@ -161,7 +166,7 @@ describe.each(['newWALStore', 'newLMDBStore'])('%s after losing the directory lo
       child.kill('SIGKILL');
       await once(child, 'exit');
     }
-    const next = start(lockless);
+    const next = start();
     expect([await next('open'), await next('terms')]).toEqual(['done', '111111333333333333']);
   });
 

@@ -1,6 +1,4 @@
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { readSync } from 'node:fs';
 import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
@@ -8,6 +6,7 @@ import { join } from 'node:path';
 import { pid } from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FILE_MODE } from '../internal/files/modes.ts';
+import { loadSystemCalls } from '../internal/files/system-calls.ts';
 import { STAT_INTERVAL_MS, WatchedFile } from '../internal/files/watched-file.ts';
 import { LockedByOtherProcessError, RaftError } from '../internal/raft-error.ts';
 import { openHandle } from './open-handle.ts';
@@ -16,36 +15,19 @@ import { openHandle } from './open-handle.ts';
 export const OWNER_FILE = 'owner';
 
 const OWNER_ID_BYTES = 16;
-/** The timeout for `flock`, which can hang on a network file system. */
-const FLOCK_TIMEOUT_MS = 10_000;
-
-/**
- * Locks an open file with flock(2). Returns false only if the lock is already held. The lock
- * belongs to the open file description, not the process, so reading or copying the file does not
- * release it, and it works across threads and containers. Node has no flock binding, so a child
- * process takes the lock on an inherited descriptor.
- */
-async function lockFile(file: FileHandle): Promise<boolean> {
-  const child = spawn('flock', ['-n', '-x', '3'], {
-    stdio: ['ignore', 'ignore', 'pipe', file.fd],
-    // Avoid the `timeout` option: Node leaks its timer if `flock` is not installed.
-    signal: AbortSignal.timeout(FLOCK_TIMEOUT_MS),
-  });
-  let stderr = '';
-  child.stderr?.on('data', (text) => {
-    stderr += text;
-  });
-  const [code] = await once(child, 'close');
-  return code !== 1 || stderr !== '';
-}
 
 async function lockOwnerFile(directory: string): Promise<FileHandle> {
+  const { tryLock } = await loadSystemCalls();
   const path = join(directory, OWNER_FILE);
   // Append mode creates the file if needed, without truncating it.
   await (await open(path, 'a', FILE_MODE)).close();
   const file = await openHandle(path, 'r+');
-  // If `flock` is missing or not permitted, the owner ID still protects the directory.
-  if (await lockFile(file).catch(() => true)) return file;
+  try {
+    if (tryLock(file.fd, 'exclusive')) return file;
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
   await file.close();
   const owner = (await readFile(path, 'utf8')).slice(OWNER_ID_BYTES).trim();
   throw new LockedByOtherProcessError(
@@ -83,9 +65,9 @@ async function identityOf(directory: string): Promise<string> {
 }
 
 /**
- * Restricts a directory to one writing process. Uses the `flock` utility if available, plus an
- * owner ID that is checked on every write. Without `flock`, the last process to open the directory
- * wins, and the previous owner stops.
+ * Restricts a directory to one writing process. Uses a file lock, plus an owner ID that is checked
+ * on every write. If the lock is lost, the last process to open the directory wins, and the previous
+ * owner stops.
  */
 export class DirectoryLock {
   readonly path: string;

@@ -23,13 +23,9 @@ const program = await bundleProgram(`
 
 afterEach(killChildren);
 
-it.each([
-  ['with flock, if available', process.env],
-  ['without flock, as on macOS and Windows', { ...process.env, PATH: '' }],
-])('waits for the previous process to exit without disrupting it: %s', async (_how, env) => {
+it('waits for the previous process to exit without disrupting it', async () => {
   const args = [await temporaryDirectory(onTestFinished), await freeAddress()];
-  const start = (...more: string[]) =>
-    new Program([process.execPath, program, ...args, ...more], env);
+  const start = (...more: string[]) => new Program([process.execPath, program, ...args, ...more]);
   const old = start('init');
   await old.waitForOutput('found undefined');
   const next = start();

@@ -35,7 +35,7 @@ export function checkImport(folder: string, specifier: string): void {
   `;
   const { renamed, urls } = evaluate<{ renamed: string[]; urls: string[] }>(folder, program);
   if (renamed.length > 0) throw new Error(`bundling renamed exports to ${renamed}`);
-  const native = urls.find((url) => /\/node_modules\/(lmdb|piscina)\//.test(url));
+  const native = urls.find((url) => /\/node_modules\/(koffi|lmdb|piscina)\//.test(url));
   if (native !== undefined) throw new Error(`${specifier} eagerly loads ${native}`);
   const ours = urls.filter((url) => url.includes('/dist/bundle/'));
   const loaded = [...urls, ...ours.map((url) => readFileSync(fileURLToPath(url), 'utf8'))].join();

@@ -80,6 +80,12 @@ async function check(project: string, row: Platform): Promise<void> {
     fs.writeFileSync(join(project, name), text);
   }
   await prepare(project, row.install);
+  if (row.failingBuild !== undefined) {
+    const { build, error } = row.failingBuild;
+    const isBuilt = await run(project, build);
+    if (isBuilt || !fs.readFileSync(join(project, '../log'), 'utf8').includes(error))
+      throw new Error(`expected the build to fail with ${error}`);
+  }
   for (const { advice, ...launch } of row.without ?? []) {
     await prepare(project, launch.build);
     const got = await start(project, launch, true);

@@ -17,6 +17,8 @@ export interface Platform extends Launch {
   readonly files?: Readonly<Record<string, string>>;
   /** Variants without the documented setting. Each must fail with an error containing `advice`. */
   readonly without?: readonly (Launch & { readonly advice: string })[];
+  /** A build without the documented setting that must fail, with `error` in its output. */
+  readonly failingBuild?: { readonly build: string; readonly error: string };
 }
 
 const npm = (packages = '') => `npm install ./quorate.tgz ${packages}`;
@@ -40,7 +42,7 @@ const NEXT_APP = {
 };
 
 /** Moves the output out of the project, whose node_modules would mask missing dependencies. */
-function standalone(setting: string): Launch {
+function standalone(setting: string): Required<Launch> {
   return {
     build: `echo "export default { output: 'standalone', ${setting} }" > next.config.js &&
       next build && rm -rf ../standalone && mv .next/standalone ..`,
@@ -72,7 +74,10 @@ export const PLATFORMS: readonly Platform[] = [
   {
     name: 'pnpm',
     install: 'npx --yes pnpm@12.31.0 add ./quorate.tgz',
-    files: { 'pnpm-workspace.yaml': 'allowBuilds:\n  lmdb: false\n  msgpackr-extract: false\n' },
+    files: {
+      'pnpm-workspace.yaml':
+        'allowBuilds:\n  koffi: false\n  lmdb: false\n  msgpackr-extract: false\n',
+    },
     start: 'node main.js',
   },
   {
@@ -115,10 +120,8 @@ export const PLATFORMS: readonly Platform[] = [
     install: NEXT,
     files: NEXT_APP,
     ...standalone(NEXT_SETTING),
-    without: [
-      { ...standalone(''), advice: NEXT_EXTERNAL },
-      { ...standalone(NEXT_EXTERNAL), advice: 'outputFileTracingIncludes' },
-    ],
+    failingBuild: { ...standalone(''), error: 'non-ecmascript placeable asset' },
+    without: [{ ...standalone(NEXT_EXTERNAL), advice: 'outputFileTracingIncludes' }],
   },
   {
     name: 'Next.js in development',

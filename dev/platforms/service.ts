@@ -3,9 +3,10 @@
  * and a lock, and a Raft node with a snapshot worker. It uses only the package's public API.
  */
 
+import { spawnSync } from 'node:child_process';
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { env } from 'node:process';
+import { env, platform } from 'node:process';
 import {
   bootstrapCluster,
   Configuration,
@@ -76,10 +77,20 @@ async function newCounter(data: string): Promise<{ fsm: FSM; state: { count: num
   return { fsm, state };
 }
 
+/** Throws unless the open store at `path` is locked, and hidden from child processes. */
+function checkDescriptors(path: string): void {
+  if (platform !== 'linux') return;
+  if (spawnSync('flock', ['-n', `${path}/owner`, 'true']).status !== 1)
+    throw new Error('the store is not locked');
+  const { stdout } = spawnSync('ls', ['-l', '/proc/self/fd/'], { encoding: 'utf8' });
+  if (stdout.includes(path)) throw new Error('a child process inherits a file of the store');
+}
+
 /** Counts starts in a snapshot. `apply` is a no-op, so log replay cannot mask a failed restore. */
 async function countInSnapshot(data: string): Promise<number> {
   const config = { ...defaultConfig(), localID: 'a', heartbeatTimeout: 500, electionTimeout: 500 };
   const store = await newLMDBStore({ path: `${data}/raft` });
+  checkDescriptors(resolve(data, 'raft'));
   const snapshots = await newFileSnapshotStore(data, 1);
   const [address, transport] = newInmemTransport('');
   if (store.lastIndex() === 0) {

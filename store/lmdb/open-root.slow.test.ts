@@ -9,11 +9,12 @@ import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.t
 
 /** Opens one kind of file, writes to it, and closes it. Appends each outcome to `output`. */
 const program = await bundleProgram(`
+  import { execFileSync } from 'node:child_process';
   import { appendFileSync } from 'node:fs';
   const [kind, path, option] = process.argv.slice(2);
   const report = (text) => appendFileSync(path + '/output', text);
   if (option === 'darwin') {
-    await import('lmdb'); // It chooses a binary by platform.
+    await Promise.all([import('koffi'), import('lmdb')]); // They choose a binary by platform.
     Object.defineProperty(process, 'platform', { value: option });
   }
   const entry = (index) =>
@@ -41,6 +42,7 @@ const program = await bundleProgram(`
   // Takes the pool thread's call count past the main thread's, so that a fault hits only one.
   for (let count = 1; count <= 6; count += 1) await write(count);
   report('opened;');
+  if (option === 'child') execFileSync('ls', ['-l', '/proc/self/fd/'], { stdio: 'inherit' });
   for (const count of [7, 8, 9])
     report(await write(count).then(() => 'written;', (error) => error.code + ';'));
   await store.close();
@@ -67,6 +69,14 @@ describe.each(['lmdb', 'wal', 'map'])('the LMDB file of the %s store', (kind) =>
     await run('strace', '-fy', '--seccomp-bpf', '-o', log, ...filter, ...flags, ...command);
     return { output: await readFile(output, 'utf8'), calls: await readFile(log, 'utf8') };
   }
+
+  it('is not inherited by a child process', async (test) => {
+    needs(test, '/proc');
+    const path = await temporaryDirectory(onTestFinished);
+    const output = await run(process.execPath, program, kind, path, 'child');
+    expect(output).toMatch(/ 2 -> /);
+    expect(output).not.toContain(path);
+  });
 
   it.for([
     { platform: 'darwin', last: 'fdatasync' },

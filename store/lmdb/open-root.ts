@@ -4,6 +4,7 @@ import type { Key, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
 import { FILE_MODE } from '../../internal/files/modes.ts';
 import { WRITES_THROUGH } from '../../internal/files/node-file-system.ts';
 import { nativeLoadError } from '../../internal/files/platform.ts';
+import { loadSystemCalls } from '../../internal/files/system-calls.ts';
 
 /** Initial memory map size. This is not a limit: LMDB grows the map as needed. */
 const RESERVED_MAP_BYTES = 2 ** 30;
@@ -58,7 +59,9 @@ export async function openRoot<V, K extends Key>(
   const { open } = await import('lmdb').catch((thrown: unknown) => {
     throw nativeLoadError('lmdb', thrown);
   });
-  const root = open<V, K>({ ...SETTINGS, ...options });
+  const { withCloseOnExec } = await loadSystemCalls();
+  // LMDB leaves that flag to its caller, and lmdb-js neither sets it nor exposes the descriptor.
+  const root = withCloseOnExec(() => open<V, K>({ ...SETTINGS, ...options }));
   guardCommits(root);
   return root;
 }

@@ -1,10 +1,8 @@
-import { spawnSync } from 'node:child_process';
-import { constants } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import process from 'node:process';
 import { findGoFiles, isWALSegment } from '../../../internal/files/go-stores.ts';
-import { codeOf } from '../../../raft/internal.ts';
+import { loadSystemCalls } from '../../../internal/files/system-calls.ts';
+import { asError } from '../../../raft/internal.ts';
 import { parseSnapshotName } from '../../../snapshot/internal.ts';
 import { multipleNodesError, NotADataDirectory, SNAPSHOTS } from '../../admin/stored/data-paths.ts';
 import { BoltFile } from './bolt-file.ts';
@@ -14,8 +12,6 @@ import { CorruptSourceError, type GoStore, SourceFile } from './source-file.ts';
 
 /** How many levels below a data directory are searched. Nomad has its log in server/raft/wal/. */
 export const GO_DEPTH = 3;
-/** On macOS and BSD, `open` takes a shared lock with this flag. */
-const O_SHLOCK = 0x10;
 
 /** Receives a progress message. */
 export type Report = (line: string) => void;
@@ -34,24 +30,17 @@ export function snapshotsNotFound(problem: string, advice = ''): NotADataDirecto
 }
 
 /** Opens a BoltDB file with a shared lock. BoltDB holds an exclusive one while it is open. */
-function openLocked(path: string, report: Report): SourceFile {
-  if (/darwin|bsd/.test(process.platform)) {
-    try {
-      return new SourceFile(path, constants.O_RDONLY | constants.O_NONBLOCK | O_SHLOCK);
-    } catch (error) {
-      throw codeOf(error) === 'EAGAIN' ? inUse(path) : error;
-    }
-  }
+async function openLocked(path: string, report: Report): Promise<SourceFile> {
+  const { tryLock } = await loadSystemCalls();
   const file = new SourceFile(path);
-  // Node has no flock(). The lock belongs to the open file, so it outlives the child process.
-  const { status } = spawnSync('flock', ['-n', '-s', '0'], { stdio: [file.descriptor] });
-  if (status === 1) {
-    file.close();
-    throw inUse(path);
+  try {
+    if (tryLock(file.descriptor, 'shared')) return file;
+  } catch (error) {
+    report(`warning: ${path}: ${asError(error).message}. Make sure that the server is stopped`);
+    return file;
   }
-  if (status !== 0)
-    report(`warning: "flock" cannot lock ${path}; make sure that the server is stopped`);
-  return file;
+  file.close();
+  throw inUse(path);
 }
 
 function hasEntries(store: GoStore): boolean {
@@ -93,7 +82,7 @@ export class GoDirectory {
         if (paths.includes(list)) continue;
         throw new CorruptSourceError(`${list}: the file is missing or corrupt`);
       }
-      const file = openLocked(path, report);
+      const file = await openLocked(path, report);
       this.#files.push(file);
       const bolt = new BoltFile(file);
       const store = asRaftWAL(bolt) ?? asRaftBoltDB(bolt);

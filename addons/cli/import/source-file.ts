@@ -11,9 +11,9 @@ export class SourceFile {
   readonly descriptor: number;
   readonly sizeBytes: number;
 
-  constructor(path: string, flags: string | number = 'r') {
+  constructor(path: string) {
     this.path = path;
-    this.descriptor = openSync(path, flags);
+    this.descriptor = openSync(path, 'r');
     this.sizeBytes = fstatSync(this.descriptor).size;
   }
 

@@ -82,13 +82,10 @@ process.on('exit', () => {
 });
 `;
 
-it.each([
-  ['with the default PATH', process.env],
-  ['without flock', { ...process.env, PATH: '' }],
-])('leaks no handles, timers or promises on shutdown, %s', async (_, env) => {
+it('leaks no handles, timers or promises on shutdown', async () => {
   expect(existsSync('dist/bundle/index.js'), '`npm test` builds first').toBe(true);
   const args = ['--input-type=module', '--eval', PROGRAM];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { env, timeout: LIMIT_MS });
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: LIMIT_MS });
   const { idle, busy, left, settled, asked, unhandled } = JSON.parse(stdout);
   // Proves that the next check is not vacuous: sockets, servers and timers were active.
   expect(busy).toEqual(expect.arrayContaining(['TCPServerWrap', 'TCPSocketWrap', 'Timeout']));
