@@ -17,7 +17,7 @@ const IN_WORKER_THREAD = '^worker/(thread-main|fsm-server)\\.ts$';
 
 /** Code that runs in browsers and in the simulator. */
 const PLATFORM_NEUTRAL = [
-  '^internal/(?!worker-thread|files/(node-file-system|go-stores|platform|watched-file)\\.ts$)',
+  '^internal/(?!worker-thread|files/(node-file-system|go-stores|platform|system-calls|watched-file)\\.ts$)',
   '^(raft|testing/sim|testing/check)/',
   '^testing/(fake/fake-snapshot|kit/all-bytes)',
   '^transport/(?!(index|internal)\\.ts$|stream/|network/open-files)',
@@ -145,7 +145,10 @@ const packages = [
   forbid(
     'raft-needs-no-packages',
     // `#pino` resolves to a stub outside Node.js.
-    { path: '^(raft|internal)/', pathNot: ['^internal/(log/pino/|worker-thread)', CODEC] },
+    {
+      path: '^(raft|internal)/',
+      pathNot: ['^internal/(log/pino/|worker-thread|files/system-calls)', CODEC],
+    },
     { path: PACKAGES },
   ),
   forbid('codec-needs-only-msgpackr', { path: CODEC }, { path: '^node_modules/(?!msgpackr/)' }),
@@ -159,7 +162,9 @@ const packages = [
   ),
   forbid(
     'lmdb-is-loaded-in-one-place',
-    { pathNot: ['^store/lmdb/lmdb-environment\\.ts$', '^dev/platforms/wine-lmdb\\.ts$'] },
+    {
+      pathNot: ['^store/lmdb/(lmdb-environment|open-root)\\.ts$', '^dev/platforms/wine-lmdb\\.ts$'],
+    },
     { path: '^node_modules/lmdb/' },
   ),
   forbid(

@@ -36,7 +36,7 @@ export interface BinaryDatabase {
 }
 
 /** Reads a property that lmdb-js does not declare; `undefined` if it is missing. */
-export function getProperty(value: unknown, name: string): unknown {
+function getProperty(value: unknown, name: string): unknown {
   return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined;
 }
 
