@@ -1,5 +1,6 @@
 import { checkSyncMethods } from '../callbacks.ts';
 import { canProbePool, probePool } from '../thread-pool.ts';
+import { currentImmediate } from './immediate.ts';
 import { Timestamp } from './timestamp.ts';
 
 /** A running timer. Canceling it after it has fired does nothing. */
@@ -47,60 +48,21 @@ export function clampDelayMs(delayMs: number): number {
   return Math.min(Math.max(delayMs, 1), MAX_TIMER_DELAY_MS);
 }
 
-/**
- * Returns a `setImmediate` substitute for browsers, which runs each callback in its own task, in
- * order. It uses messages because browsers delay nested timers by at least 4 ms.
- */
-export function newMacrotaskScheduler(): (next: () => void) => void {
-  const { port1, port2 } = new MessageChannel();
-  const waiting: (() => void)[] = [];
-  port1.onmessage = () => waiting.shift()?.();
-  return (next) => {
-    waiting.push(next);
-    port2.postMessage(null);
-  };
-}
-
-let scheduleMacrotask: ReturnType<typeof newMacrotaskScheduler> | undefined;
-
-function afterPollPhase(resume: () => void): void {
-  if (typeof setImmediate === 'function') {
-    setImmediate(resume);
-    return;
-  }
-  scheduleMacrotask ??= newMacrotaskScheduler();
-  scheduleMacrotask(resume);
-}
-
-/** Native code; undefined in browsers, and if the timers are fake from the start. */
-const uptimeSeconds = hasFakeTimers() ? undefined : globalThis.process?.uptime;
-const { setTimeout: realSetTimeout } = globalThis;
-/** `process.uptime()` counts from an earlier time than `performance.now()`. */
-const uptimeOffsetMs = (uptimeSeconds?.() ?? 0) * 1000 - performance.now();
-
-/**
- * Equivalent to `performance.now()`, but calls the native `process.uptime()`: Node's
- * `performance.now()` goes through five functions that are slow until compiled. Falls back to
- * `performance.now()` when tests or the simulator have replaced it along with the timers.
- */
-function monotonicMs(): number {
-  if (uptimeSeconds === undefined || setTimeout !== realSetTimeout) return performance.now();
-  return uptimeSeconds() * 1000 - uptimeOffsetMs;
-}
+/** `null` if the timers are fake from the start. */
+const realSetTimeout = hasFakeTimers() ? null : globalThis.setTimeout;
 
 /**
  * Probes the thread pool. Skipped under fake timers, which advance independently of the pool, and
  * for small pools, which a hung disk write could fill.
  */
 function afterThreadPool(resume: () => void): void {
-  const isRealTime = uptimeSeconds !== undefined && setTimeout === realSetTimeout;
-  if (isRealTime && canProbePool()) probePool(resume);
+  if (setTimeout === realSetTimeout && canProbePool()) probePool(resume);
   else resume();
 }
 
 /** The system clock. */
 export const systemClock: Clock = {
-  monotonicMs,
+  monotonicMs: () => performance.now(),
   wallTime: () => {
     const ms = Date.now();
     const seconds = Math.floor(ms / 1000);
@@ -110,7 +72,7 @@ export const systemClock: Clock = {
     const timer = setTimeout(fire, clampDelayMs(delayMs));
     return { cancel: () => clearTimeout(timer) };
   },
-  afterIO: afterPollPhase,
+  afterIO: currentImmediate,
   afterThreadPool,
 };
 

@@ -1,21 +1,9 @@
 import { ownError } from '../own-error.ts';
-import { type Clock, newMacrotaskScheduler } from './clock.ts';
-
-type Schedule = (resume: () => void) => void;
+import type { Clock } from './clock.ts';
+import { realImmediate } from './immediate.ts';
 
 /** The part of a clock that decides when the next turn of the event loop begins. */
 export type TurnSource = Pick<Clock, 'nextTurn'>;
-
-/**
- * The platform's own `setImmediate`, captured before a test can replace it. Jest's jsdom
- * environment removes the global, and the fake timers of Vitest, Jest and Sinon have a `clock`.
- */
-const realSetImmediate = [
-  globalThis.setImmediate,
-  globalThis.process?.getBuiltinModule?.('node:timers')?.setImmediate,
-].find((candidate) => typeof candidate === 'function' && !('clock' in candidate));
-
-let schedule: Schedule | undefined = realSetImmediate;
 
 /**
  * Calls `resume` in a later turn of the event loop, even if a test has installed fake timers or
@@ -23,8 +11,7 @@ let schedule: Schedule | undefined = realSetImmediate;
  */
 export function onNextTurn(clock: TurnSource | undefined, resume: () => void): void {
   if (clock?.nextTurn !== undefined) return clock.nextTurn(resume);
-  schedule ??= newMacrotaskScheduler();
-  schedule(resume);
+  realImmediate(resume);
 }
 
 /** Resolves in a later turn of the event loop; see {@link onNextTurn}. */

@@ -1,5 +1,6 @@
 import type { BlockStopwatch } from './block-stopwatch.ts';
 import { type Clock, hasFakeTimers, systemClock } from './clock.ts';
+import { isImmediateReplaced } from './immediate.ts';
 
 /** How long work may run before it yields, so that heartbeats and reads are not delayed. */
 export const SLICE_MS = 5;
@@ -9,11 +10,9 @@ type SliceClock = Pick<Clock, 'monotonicMs' | 'afterIO'>;
 /** A slice never ends on this clock. */
 const FROZEN_CLOCK: SliceClock = { monotonicMs: () => 0, afterIO: (resume) => resume() };
 
-const { setImmediate: realSetImmediate } = globalThis;
-
 /** True if a test or the simulator controls the global timers, so a yield might never resume. */
 function areTimersReplaced(): boolean {
-  return hasFakeTimers() || globalThis.setImmediate !== realSetImmediate;
+  return hasFakeTimers() || isImmediateReplaced();
 }
 
 /** Divides long-running work into time slices: `if (slices.isDue) await slices.next()`. */

@@ -1,23 +1,17 @@
 /** Makes the work independent of machine speed. Import this before the stores. */
 import fs from 'node:fs';
-import process from 'node:process';
 import { promisify } from 'node:util';
 
 let stoppedAtMs = Number.POSITIVE_INFINITY;
-let stoppedAtSeconds = Number.POSITIVE_INFINITY;
 const now = performance.now.bind(performance);
-const { uptime } = process;
 const setTimer = setTimeout;
 
 /** Stops the monotonic clock. From now on, no timer fires. */
 export function stopTime(): void {
   stoppedAtMs = now();
-  stoppedAtSeconds = uptime();
 }
 
 performance.now = () => Math.min(now(), stoppedAtMs);
-// The system clock reads this instead of `performance.now()`.
-process.uptime = () => Math.min(uptime(), stoppedAtSeconds);
 Object.assign(globalThis, {
   setTimeout: (fire: () => void, delayMs: number) =>
     setTimer(() => Number.isFinite(stoppedAtMs) || fire(), delayMs),

@@ -1,10 +1,6 @@
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
-import {
-  type Clock,
-  clampDelayMs,
-  newMacrotaskScheduler,
-  type TimerHandle,
-} from '../../../internal/time/clock.ts';
+import { type Clock, clampDelayMs, type TimerHandle } from '../../../internal/time/clock.ts';
+import { realImmediate } from '../../../internal/time/immediate.ts';
 import { Timestamp } from '../../../internal/time/timestamp.ts';
 import { EventQueue, type QueuedEvent } from './event-queue.ts';
 
@@ -48,9 +44,7 @@ export class SimEvent implements QueuedEvent, TimerHandle {
  * Calls `next` in a new macrotask, after all pending microtasks. This is the simulation's only use
  * of the real event loop. Consecutive calls run back to back, with only microtasks in between.
  */
-const { setImmediate } = globalThis;
-const nextTurn: (next: () => void) => void =
-  typeof setImmediate === 'function' ? (next) => void setImmediate(next) : newMacrotaskScheduler();
+const nextTurn = realImmediate;
 
 /** Turns are scheduled in batches, since an event loop iteration costs more than most turns. */
 const TURNS_PER_BATCH = 64;
