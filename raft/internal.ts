@@ -21,6 +21,7 @@ export {
   votersOf,
 } from './configuration.ts';
 export { COMPETING_PRE_VOTE, STALE_PRE_VOTE } from './core/election/pre-vote.ts';
+export { majorityOf } from './core/quorum.ts';
 export { lineageOf } from './core/validate/cluster-id.ts';
 export { CHECKPOINT_MAGIC, isCheckpoint, readCheckpoint } from './durable/checkpoint-format.ts';
 export { Database, type Databases } from './durable/database.ts';

@@ -19,13 +19,13 @@ import {
   checkComponents,
   checkNewID,
   errors,
+  majorityOf,
   RaftState,
   ServerSuffrage,
   serverOf,
   votersOf,
 } from '../../raft/internal.ts';
 import type { ApplicationIntegration } from './application.ts';
-import { majorityOf } from './failure-tolerance.ts';
 import { type AutopilotParts, LeaderLoop } from './leader-loop.ts';
 import { type Promoter, StablePromoter } from './promoter.ts';
 import type { AutopilotState, ServerHealth } from './servers.ts';

@@ -1,7 +1,4 @@
-/** How many of the voters are needed for a quorum. Go: `requiredQuorum`. */
-export function majorityOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
-}
+import { majorityOf } from '../../raft/internal.ts';
 
 /** How many more voters may fail before there is no quorum; below 0 if there is none now. */
 export function failureTolerance(voters: number, healthyVoters: number): number {

@@ -1,6 +1,6 @@
 import { requireSync } from '../../internal/callbacks.ts';
+import { majorityOf } from '../../raft/internal.ts';
 import type { AutopilotConfig } from './config.ts';
-import { majorityOf } from './failure-tolerance.ts';
 import type { Promoter } from './promoter.ts';
 import { type AutopilotState, hasVotingRights, type ServerState } from './servers.ts';
 

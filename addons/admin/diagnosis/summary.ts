@@ -1,3 +1,5 @@
+import { failureTolerance } from '../../autopilot/failure-tolerance.ts';
+
 /** The counts that determine whether a cluster accepts writes. */
 export interface Counts {
   /** The number of voters. */
@@ -9,7 +11,7 @@ export interface Counts {
 
 /** Returns how many more voters can fail; negative if the quorum is already lost. */
 export function toleranceOf({ voters, working }: Omit<Counts, 'hasLeader'>): number {
-  return working - (Math.floor(voters / 2) + 1);
+  return failureTolerance(voters, working);
 }
 
 /** Summarizes write availability and failure tolerance. */
