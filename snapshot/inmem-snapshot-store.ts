@@ -5,6 +5,7 @@ import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { assertBytes, assertString } from '../internal/validators.ts';
 import type { Configuration } from '../raft/configuration.ts';
 import type {
+  ClosableReader,
   OpenSnapshot,
   ReadableSnapshotSink,
   SnapshotMeta,
@@ -66,7 +67,7 @@ export class InmemSnapshotStore implements SnapshotStore {
    * Opens the stored snapshot, which can be opened repeatedly. Throws a `RaftError`
    * (`ERR_SNAPSHOT_NOT_FOUND`) if `id` does not match it. Go: `InmemSnapshotStore.Open`.
    */
-  open(id: string): OpenSnapshot {
+  open(id: string): OpenSnapshot<ClosableReader> {
     assertString('id', id);
     const latest = this.#latest;
     if (latest === null || latest.meta.id !== id) {
