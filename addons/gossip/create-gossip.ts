@@ -1,4 +1,5 @@
-import { ComponentLogger, rateLimitLogs } from '../../internal/log/component-logger.ts';
+import { ComponentLogger } from '../../internal/log/component-logger.ts';
+import { rateLimitLogs } from '../../internal/log/rate-limit.ts';
 import { systemRandom } from '../../internal/random.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { parseAddress } from './core/address.ts';

@@ -1,14 +1,10 @@
 import { pino } from 'pino';
 import { expect, it, vi } from 'vitest';
-import {
-  ComponentLogger,
-  newNodeLogger,
-  RateLimitedLogger,
-  rateLimitLogs,
-} from './component-logger.ts';
+import { ComponentLogger, newNodeLogger } from './component-logger.ts';
 import { newDefaultLogger, newLineLogger } from './default-logger.ts';
 import { standardError } from './log-output.ts';
 import { type LogFields, type Logger, named, silentLogger } from './logger.ts';
+import { RateLimitedLogger, rateLimitLogs } from './rate-limit.ts';
 
 function recordingLogger(): { logger: Logger; kept: [LogFields, string][] } {
   const kept: [LogFields, string][] = [];

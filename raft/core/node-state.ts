@@ -1,7 +1,7 @@
 import { AssertionError } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { RateLimitedLogger } from '../../internal/log/component-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
+import { RateLimitedLogger } from '../../internal/log/rate-limit.ts';
 import type { Random } from '../../internal/random.ts';
 import { Configuration, type ServerAddress, type ServerID, votersOf } from '../configuration.ts';
 import type { RPCHeader } from '../ports/messages.ts';

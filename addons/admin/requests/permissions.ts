@@ -1,5 +1,5 @@
-import { rateLimitLogs } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { rateLimitLogs } from '../../../internal/log/rate-limit.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { printable } from '../../../internal/text.ts';
 import type { Clock } from '../../../internal/time/clock.ts';

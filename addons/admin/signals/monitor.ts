@@ -1,7 +1,7 @@
 import type { Config, NodeStatus, ObservationData, Raft, ServerID } from '../../../index.ts';
 import { invalidArgument } from '../../../internal/checks.ts';
-import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { RateLimitedLogger } from '../../../internal/log/rate-limit.ts';
 import { humanizeDuration } from '../../../internal/text.ts';
 import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 import type { Meter } from '../../../observer/index.ts';

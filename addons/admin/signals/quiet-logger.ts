@@ -1,5 +1,5 @@
-import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import type { LogFields, Logger } from '../../../internal/log/logger.ts';
+import { RateLimitedLogger } from '../../../internal/log/rate-limit.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { COMPETING_PRE_VOTE, FSM_BLOCKED, STALE_PRE_VOTE } from '../../../raft/internal.ts';
 import type { ChangeLogger } from './change-logger.ts';

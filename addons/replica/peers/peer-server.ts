@@ -1,5 +1,5 @@
 import { errors } from '../../../index.ts';
-import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
+import { RateLimitedLogger } from '../../../internal/log/rate-limit.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import type { StreamConnection } from '../../../transport/index.ts';

@@ -1,5 +1,5 @@
-import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { RateLimitedLogger } from '../../../internal/log/rate-limit.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';

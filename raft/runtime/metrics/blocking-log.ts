@@ -1,5 +1,5 @@
-import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { RateLimitedLogger } from '../../../internal/log/rate-limit.ts';
 
 /** The warning about an FSM call that blocked the thread. */
 export const FSM_BLOCKED =
