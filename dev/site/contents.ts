@@ -4,7 +4,7 @@
 export type Groups = Readonly<Record<string, string>>;
 
 /** The settings of `Config` by subject, on its API page and in the configuration reference. */
-export const CONFIG_SUBJECTS: Groups = {
+const CONFIG_SUBJECTS: Groups = {
   'Common options': 'localID logLevel logger heartbeatTimeout electionTimeout leaderLeaseTimeout',
   'Snapshots and compaction': 'snapshotThreshold snapshotInterval trailingLogs',
   Replication: 'maxCommandSize maxAppendEntries commitTimeout eagerCommit',

@@ -59,6 +59,21 @@ function linkTargets(project: ProjectReflection, guides: readonly Guide[], route
   return targets;
 }
 
+/** Returns the auto-link targets for option types and their members, such as `Config.localID`. */
+function optionTargets(project: ProjectReflection, router: Router): [string, string][] {
+  return project
+    .getReflectionsByKind(ReflectionKind.Interface)
+    .filter((type) => type.isDeclaration())
+    .filter(({ name }) => /(Config|Options)$/.test(name))
+    .flatMap((type): [string, string][] => [
+      [type.name, router.getFullUrl(type)],
+      ...(type.children ?? []).map((option): [string, string] => [
+        `${type.name}.${option.name}`,
+        router.getFullUrl(option),
+      ]),
+    ]);
+}
+
 /** Installs the site plugin. The returned map is filled with guide and section URLs on build. */
 export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> {
   const { converter, renderer } = app;
@@ -67,6 +82,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   let goNames: GoNames = new Map();
   let pinned: PinnedResults = new Map();
   let targets = new Map<string, string>();
+  let guideTargets = new Map<string, string>();
 
   class SiteRouter extends KindRouter {
     protected override getIdealBaseName(reflection: Reflection): string {
@@ -97,7 +113,10 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   converter.on(Converter.EVENT_RESOLVE_END, complete, AFTER_TYPEDOC);
 
   renderer.on(RendererEvent.BEGIN, ({ project }) => {
-    if (renderer.router) targets = linkTargets(project, guides, renderer.router);
+    if (!renderer.router) return;
+    targets = linkTargets(project, guides, renderer.router);
+    // In a docstring, `Config` may be the name of a Go type.
+    guideTargets = new Map([...targets, ...optionTargets(project, renderer.router)]);
   });
   renderer.on(IndexEvent.PREPARE_INDEX, (index) => {
     extendSearch(index, guides, goNames, urls);
@@ -116,7 +135,8 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   renderer.on(PageEvent.END, (page) => {
     // TypeDoc links to the README by directory, which does not work over file://.
     const html = (page.contents ?? '').replace(/href="((?:\.\.?\/)+)(?=[#"])/g, '$&index.html');
-    page.contents = linkNames(page.url, linkCitations(anchorRows(html)), targets);
+    const names = guides.some(({ url }) => url === page.url) ? guideTargets : targets;
+    page.contents = linkNames(page.url, linkCitations(anchorRows(html)), names);
   });
   return urls;
 }

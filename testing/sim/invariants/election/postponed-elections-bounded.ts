@@ -21,7 +21,7 @@ interface Waiting {
  */
 export const postponedElectionsBounded: Invariant = {
   name: 'postponed-elections-bounded',
-  source: 'docs/reference/configuration.md (restoreGracePeriod)',
+  source: 'the docstring of Config.restoreGracePeriod',
   watch(facts, violated) {
     const waiting = new Map<string, Waiting>();
     const markBusy = ({ id }: NodeView): void => {
