@@ -55,8 +55,8 @@ export const DEFAULT_RESTORE_GRACE_MS = 60_000;
  * electionTimeout`. Shorter timeouts speed up failover, but risk needless elections when the
  * network or event loop stalls (§5.6).
  *
- * `newRaft` validates and copies the config. To change a running node, see
- * {@link ReloadableConfig}. Go: `Config`.
+ * `newRaft` copies the config, and fails with `ERR_INVALID_CONFIG` if a value is out of range. A
+ * count is at most 2^53 - 1. To change a running node, see {@link ReloadableConfig}. Go: `Config`.
  */
 export interface Config {
   /** The Raft protocol version that this node speaks, from 1 to 3. Default: 3. */

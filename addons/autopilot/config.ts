@@ -4,6 +4,8 @@ import { checkDuration } from '../../internal/time/check-duration.ts';
 /**
  * Autopilot's cleanup policy and health thresholds. Go: `Config`.
  *
+ * Autopilot's durations, here and in its options, are at most 1 day, or 2^31 - 1 ms for no limit.
+ *
  * @experimental
  */
 export interface AutopilotConfig {

@@ -41,7 +41,10 @@ export interface NetworkTransportConfig {
    * and 1 disables pipelining.
    */
   maxRPCsInFlight?: number;
-  /** The RPC timeout in milliseconds, scaled up for large snapshots and entries; 0 disables it. */
+  /**
+   * The RPC timeout in milliseconds, scaled up for large snapshots and entries. At most 1 day, which
+   * rules out Go's nanoseconds. For no limit, pass 0, `Infinity` or 2^31 - 1.
+   */
   timeout: number;
   /**
    * Encodes timestamps in the go-msgpack 1.1.5 format. Both formats are always accepted when

@@ -29,13 +29,18 @@ export interface TLSCredentials {
   /** The passphrase of the private key, if it is encrypted. */
   readonly passphrase?: string;
   /**
-   * Certificate revocation lists (CRLs) signed by the CAs, concatenated or as an array. Once set,
-   * this option is required in every renewal; pass `[]` to disable revocation checking.
+   * Certificate revocation lists (CRLs), one for each CA, concatenated or as an array. Of several
+   * editions of a CA's CRL, the newest applies. A peer is rejected if its CA's CRL is missing or
+   * has expired. Once set, this option is required in every renewal; pass `[]` to disable
+   * revocation checking.
    */
   readonly crl?: PEM | PEM[];
 }
 
-/** Options for a {@link TLSStreamLayer}. */
+/**
+ * Options for a {@link TLSStreamLayer}, `newTLSTransport` or a replica's `tls`. An unknown option,
+ * such as `servername`, is an error.
+ */
 export interface TLSOptions extends TLSCredentials {
   /**
    * A name that every member's certificate must contain, such as `server.raft.internal`. It is
@@ -58,7 +63,10 @@ export interface TLSOptions extends TLSCredentials {
   readonly readerCA?: PEM | PEM[];
   /** The oldest TLS version to accept. Default `TLSv1.3`. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
-  /** The handshake timeout in milliseconds; must be positive. Default: 10,000. */
+  /**
+   * The handshake timeout in milliseconds, including any wait imposed by the handshake limits.
+   * Above 0 and at most 1 day, or 2^31 - 1 for no limit. Default: 10,000.
+   */
   readonly handshakeTimeout?: number;
   /** Logs rejected peers. Default: the node's logger. */
   readonly logger?: Logger;

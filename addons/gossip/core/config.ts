@@ -1,6 +1,8 @@
 /**
  * Timing and tuning parameters for the gossip protocol, named as in hashicorp/memberlist and serf.
  * Use the same values on every member. The defaults listed are those of the `lan` profile.
+ * `probeInterval`, `probeTimeout`, `gossipInterval` and `tcpTimeout` are at most 1 day, or
+ * 2^31 - 1 ms for no limit.
  *
  * @experimental
  */
