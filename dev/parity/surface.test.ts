@@ -1,9 +1,7 @@
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../root.ts';
 import { checkParity } from './check-parity.ts';
 import { viewPackage } from './package-view.ts';
-import { parityPage } from './parity.ts';
 import { readSurface } from './surface-list.ts';
 
 const surface = readSurface();
@@ -15,12 +13,6 @@ describe('api-surface.json', () => {
     const fields = types.flatMap(({ fields = [] }) => fields);
     const lists = [functions, errors, constants, types, methods, fields];
     expect(lists.map((list) => list.length)).toEqual([32, 16, 26, 82, 195, 111]);
-  });
-
-  it('matches docs/migration/api-parity.md; `npm run fix` regenerates it', async () => {
-    await expect(parityPage(surface)).toMatchFileSnapshot(
-      join(ROOT, 'docs/migration/api-parity.md'),
-    );
   });
 });
 

@@ -1,0 +1,7 @@
+import { parityPage } from '../parity/parity.ts';
+import { readSurface } from '../parity/surface-list.ts';
+
+/** Returns the Markdown of the pages that only the site has, by their path under docs/. */
+export function generatedPages(): Map<string, string> {
+  return new Map([['migration/api-parity.md', parityPage(readSurface())]]);
+}
