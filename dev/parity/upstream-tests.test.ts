@@ -1,9 +1,19 @@
 import { expect, it } from 'vitest';
 import { allSources, isTest, readText } from '../lint/source-tree.ts';
 
-const page = readText('docs/maintainers/upstream-tests.md');
-const listed: string[] = page.match(/(?<=^- `)[^`]+/gm) ?? [];
-const exempt: string[] = page.match(/(?<=^- `)[^`]+(?=` has no counterpart, because )/gm) ?? [];
+/** A test that mirrors an item names it in a comment, such as "Go: TestRaft_LeaderFail". */
+interface Upstream {
+  /** The upstream bugs that quorate fixes, with a description of each. */
+  readonly fixedBugs: Readonly<Record<string, string>>;
+  /** The prefixes `fuzzy/` and `raft-compat/` name separate Go modules in the upstream repository. */
+  readonly tests: readonly string[];
+  /** The reason for each item that no test mirrors. */
+  readonly withoutCounterpart: Readonly<Record<string, string>>;
+}
+
+const upstream: Upstream = JSON.parse(readText('dev/parity/upstream-tests.json'));
+const listed = [...Object.keys(upstream.fixedBugs), ...upstream.tests];
+const exempt = Object.keys(upstream.withoutCounterpart);
 const mirrored = allSources()
   .filter(({ path }) => isTest(path) || path.startsWith('testing/conformance/'))
   .flatMap(({ text }) => text.match(/(?<=^ *\/\/ Go: ).*/gm) ?? [])
