@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { buildEmulator, probeEmulator } from './measure/emulator.ts';
-import { buildEtcd } from './measure/etcd.ts';
 import { describeMachine } from './measure/machine.ts';
 import { newRunner } from './measure/runners.ts';
 import { checkSameResults } from './measure/same-results.ts';
@@ -132,14 +131,13 @@ export async function run(args: string[]): Promise<void> {
   }
   plan = { ...plan, rows: supportedRows(plan.rows) };
   const kinds = new Set(plan.rows.flatMap(({ baselines }) => baselines.map(({ kind }) => kind)));
-  const etcd = kinds.has('etcd') ? buildEtcd() : null;
   if (kinds.has('go')) await checkSameResults();
   const rows: RowResult[] = [];
   const command = args.length === 0 ? 'npm run bench' : `npm run bench -- ${args.join(' ')}`;
   const machine = await describeMachine();
   const describe = ['describe', '--always', '--dirty', '--abbrev=8', '--exclude=*'];
   const commit = execFileSync('git', describe, { encoding: 'utf8' }).trim();
-  const results: Results = { date: new Date().toISOString(), commit, command, machine, etcd, rows };
+  const results: Results = { date: new Date().toISOString(), commit, command, machine, rows };
   for (const [at, row] of plan.rows.entries()) {
     const left = minutes(estimateSeconds(plan.rows.slice(at), plan));
     const time = `${minutes(process.uptime())} elapsed, about ${left} left`;

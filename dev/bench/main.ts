@@ -11,12 +11,12 @@ const ROWS = [...defaultRows(1), ...extraRows(1)].map(
   ({ id, name }) => `  ${id.padEnd(18)} ${name}`,
 );
 
-const USAGE = `npm run bench -- [OPTIONS]          compares quorate with hashicorp/raft and etcd
+const USAGE = `npm run bench -- [OPTIONS]          compares quorate with hashicorp/raft
 npm run bench -- publish [FILE]     writes the last full run, or FILE, to the docs
 npm run bench -- instructions       counts instructions per write with Valgrind; --record saves them
 
   --only ID    only this row, such as heap/4k, or this group, such as heap; may be repeated
-  --all        also run the groups "lock" and "more"
+  --all        also run the group "more"
   --quick      short rounds and small states: shows that the harness works, measures nothing
   --rounds N   rounds of each contender, 5 by default; the slowest rows have fewer
   --seconds N  length of a round under load, 3 by default

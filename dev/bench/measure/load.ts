@@ -8,8 +8,6 @@ const KEYS = 10_000;
 
 /** The key that all readers read. */
 export const READ_KEY = 'read';
-/** The lock that all waiters contend for. */
-export const LOCK_NAME = 'stock';
 
 /** Picks the next key to write. */
 export function randomKey(): string {

@@ -8,7 +8,7 @@ import { measureLoad } from '../../processes/peer/bench.ts';
 import { print, serveLines } from '../../processes/peer/lines.ts';
 import type { ReplicaContender } from '../plan/contenders.ts';
 import type { Clients } from '../plan/rows.ts';
-import { LOCK_NAME, READ_KEY, randomKey } from './load.ts';
+import { READ_KEY, randomKey } from './load.ts';
 
 /** What the process is started with, as JSON. */
 export interface ProcessOptions {
@@ -74,8 +74,6 @@ async function createOperation({ act, bytes }: Clients): Promise<() => Promise<u
     case 'read':
       await write(READ_KEY, value);
       return () => replica.sync().then(() => get(READ_KEY));
-    case 'lock':
-      return async () => (await replica.lock(LOCK_NAME)).release();
   }
 }
 

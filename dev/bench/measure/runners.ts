@@ -1,6 +1,5 @@
 import type { Contender } from '../plan/contenders.ts';
 import type { Row } from '../plan/rows.ts';
-import { etcdRunner } from './etcd.ts';
 import { nodeLoadRunner, nodeTaskRunner } from './nodes.ts';
 import { largeStateRunner, replicaRunner } from './replicas.ts';
 import type { Runner } from './round.ts';
@@ -8,7 +7,6 @@ import type { Runner } from './round.ts';
 /** Starts one of a row's contenders. */
 export function newRunner(row: Row, who: Contender): Promise<Runner> {
   if (row.kind === 'load') {
-    if (who.kind === 'etcd') return etcdRunner(row);
     if (who.kind === 'replica') return replicaRunner(row, who);
     return nodeLoadRunner(row, who);
   }

@@ -40,10 +40,7 @@ export interface ReplicaContender extends BaseContender {
 }
 
 /** What is measured in a row. */
-export type Contender =
-  | NodeContender
-  | ReplicaContender
-  | (BaseContender & { readonly kind: 'etcd' });
+export type Contender = NodeContender | ReplicaContender;
 
 const node = { name: 'quorate, WAL', kind: 'ts', store: 'wal' } as const;
 const go = { name: 'Go, raft-wal', kind: 'go', store: 'wal' } as const;
@@ -64,7 +61,6 @@ export const contenders = {
   counter: { ...replica, name: 'counting replica', machine: 'counter' },
   inMemory: { ...replica, name: '`replicatedMap`' },
   durable: { ...replica, name: '`durableMap`', machine: 'durableMap' },
-  etcd: { name: 'etcd', kind: 'etcd' },
 } as const satisfies Record<string, Contender>;
 
 /** The `GOGC` that corresponds to `tuneGC()`: both trade memory for fewer collections. */

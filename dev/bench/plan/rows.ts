@@ -21,8 +21,7 @@ interface Compared<T extends Contender> extends Sides<T> {
 
 /** Closed-loop clients: each starts an operation when its previous one completes. */
 export interface Clients {
-  /** `lock` acquires a contended lock and releases it immediately. */
-  readonly act: 'write' | 'read' | 'lock';
+  readonly act: 'write' | 'read';
   readonly clients: number;
   readonly bytes: number;
 }
@@ -97,10 +96,9 @@ export function isEmulated({ kind }: Pick<Row, 'kind'>): boolean {
 }
 
 const { node, go, lmdb, bolt, replica, durable, inMemory, inlineFSM, workerFSM } = contenders;
-const WITH_ETCD = versus<Contender>(replica, contenders.etcd);
 const KIB = 1024;
 const USUAL_BYTES = 256;
-const WHO = { write: 'writer', read: 'reader', lock: 'lock waiter' };
+const WHO = { write: 'writer', read: 'reader' };
 const GO_RPCS_IN_FLIGHT = [1, 2, 8, 128];
 
 function countOf(count: number, noun: string): string {
@@ -292,7 +290,6 @@ export function defaultRows(divisor: number): Row[] {
       ...versus<NodeContender>(lmdb, bolt),
       how: 'kill',
     },
-    ...[1, 64].map((writers) => load(`etcd/${writers}`, WITH_ETCD, 'write', writers)),
     load('durable/64', maps, 'write', 64),
     {
       kind: 'large',
@@ -316,8 +313,6 @@ export function extraRows(divisor: number): Row[] {
   return [
     { kind: 'catchUp', id: 'more/catch-up', name: `catch-up, ${log}`, ...recovery, entries },
     { kind: 'restart', id: 'more/restart', name: `restart, ${log}`, ...recovery, entries },
-    ...[1, 16, 200].map((waiters) => load(`lock/${waiters}`, WITH_ETCD, 'lock', waiters)),
-    load('more/etcd-reads', WITH_ETCD, 'read', 64),
     load('more/replica', versus<Contender>(contenders.counter, node), 'write', 64),
     { kind: 'cold', id: 'more/cold', name: '1 writer, new processes', ...sides, ...alone },
     { kind: 'install', id: 'more/install', name: `install, ${1 / divisor} GB`, ...sides, bytes },

@@ -33,7 +33,7 @@ const allRows = runWith();
 
 function resultsOf(rows: readonly RowResult[]): Results {
   const machine = { cpu: '', cores: 2, memoryGiB: 1, system: '', node: '', go: '', fsyncMs: 1 };
-  return { date: '', commit: 'abc123', command: '', machine, etcd: null, rows };
+  return { date: '', commit: 'abc123', command: '', machine, rows };
 }
 
 const unwrap = (text: string): string => text.replaceAll(/\s+/g, ' ');

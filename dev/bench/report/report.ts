@@ -74,12 +74,6 @@ const SECTIONS = [
     caption: 'The longest wait for a write when the leader is killed, with default timeouts.',
   },
   {
-    title: 'Replica and etcd',
-    ids: /^etcd\//,
-    caption:
-      'Three replicas with a `replicatedMap`, and three etcd servers. **quorate is called in-process and etcd over gRPC, so this table favors quorate.**',
-  },
-  {
     title: '`durableMap` and `replicatedMap`',
     ids: /^durable\//,
     caption:
@@ -209,11 +203,10 @@ export function formatFailures(rows: readonly RowResult[]): string {
 }
 
 /** Formats a run's command, versions and hardware as Markdown. */
-export function formatEnvironment({ date, commit, command, machine, etcd }: Results): string {
+export function formatEnvironment({ date, commit, command, machine }: Results): string {
   const { cpu, cores, memoryGiB, system, node, go, fsyncMs } = machine;
-  const versions = [`Node ${node}`, go, ...(etcd === null ? [] : [`etcd ${etcd}`])].join(', ');
   return [
-    `One run of \`${command}\` on ${date.slice(0, 10)}, at commit ${commit}, with ${versions}.`,
+    `One run of \`${command}\` on ${date.slice(0, 10)}, at commit ${commit}, with Node ${node} and ${go}.`,
     `All processes share ${cores} cores of ${cpu} and ${memoryGiB} GiB, on ${system}.`,
     `An fsync of 4 KiB takes ${formatNumber(fsyncMs, 2)} ms.`,
   ].join('\n');

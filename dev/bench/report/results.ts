@@ -24,8 +24,6 @@ export interface Results {
   readonly commit: string;
   readonly command: string;
   readonly machine: Machine;
-  /** The etcd version, or `null` if etcd was not measured. */
-  readonly etcd: string | null;
   readonly rows: readonly RowResult[];
 }
 
