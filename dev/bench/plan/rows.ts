@@ -271,7 +271,7 @@ function largeHeapRows(divisor: number): Row[] {
   ];
 }
 
-/** The rows in docs/reference/benchmarks.md. `divisor` scales down logs and states. */
+/** The published rows. `divisor` scales down logs and states. */
 export function defaultRows(divisor: number): Row[] {
   const maps = versus<ReplicaContender>(durable, inMemory);
   return [

@@ -20,7 +20,7 @@ const SECTIONS = [
   {
     title: 'Write latency with network and disk delays',
     ids: /^delay\//,
-    caption: `**The delays are emulated** on one machine: a proxy delays the traffic, and each of three servers has its own disk with a ${FLUSH_MS} ms cache flush. A workload given in writes/s has random arrival times. The limit is the lowest latency that is physically possible: one round trip plus one measured sync on a follower. For each workload and store, Go uses the fastest of several \`MaxRPCsInFlight\` and batch settings. A quorate leader writes to its disk while it replicates, whereas a Go leader writes first.`,
+    caption: `**The delays are emulated** on one machine: a proxy delays the traffic, and each of three servers has its own disk with a ${FLUSH_MS} ms cache flush. A workload given in writes/s has random arrival times. The limit is the lowest latency that is physically possible: one nominal round trip plus one 4 KiB overwrite and sync on a follower, timed before each round. It is the same when the leader's disk is slow, because two followers are a quorum. For each workload and store, Go uses the fastest of several \`MaxRPCsInFlight\` and batch settings. A quorate leader writes to its disk while it replicates, whereas a Go leader writes first.`,
   },
   {
     title: 'Write latency while a snapshot saturates the disk',
@@ -31,7 +31,7 @@ const SECTIONS = [
     title: 'Write throughput and latency',
     ids: /^write\//,
     caption:
-      "Three Raft nodes on loopback, with the writers in the leader's process. Both sides run with and without their [tuning](#tuning-your-service).",
+      "Three Raft nodes on loopback, with the writers in the leader's process. Both sides run with and without their [tuning](benchmarks.md#tuning-your-service).",
   },
   {
     title: 'Read throughput',
@@ -60,7 +60,7 @@ const SECTIONS = [
     title: 'Snapshot transfer',
     ids: /^heap\/install$/,
     caption:
-      'An empty server joins and receives a snapshot, which was taken beforehand without a worker thread. Every process has the large heap.',
+      'An empty server joins and receives a snapshot, which was taken beforehand without a worker thread. Every process has the large heap. The time runs from the `addVoter` call until the server has caught up. The state machine verifies the snapshot and discards it, so the time excludes decoding.',
   },
   {
     title: 'Service latency',
@@ -77,7 +77,7 @@ const SECTIONS = [
     title: '`durableMap` and `replicatedMap`',
     ids: /^durable\//,
     caption:
-      'The [experimental](versioning.md#stability-tiers) on-disk map and the in-memory map: writes to three replicas, and a single replica with a large state. Neither uses a snapshot worker thread.',
+      'The [experimental](versioning.md#stability-tiers) on-disk map and the in-memory map: writes to three replicas, and a single replica with 250,000 values, of which 3,000 change before each snapshot. Neither uses a snapshot worker thread.',
   },
 ];
 
@@ -212,14 +212,14 @@ export function formatEnvironment({ date, commit, command, machine }: Results): 
   ].join('\n');
 }
 
-/** Formats the captioned tables of the benchmark page. */
+/** Formats the captioned tables of the site's results page. */
 export function formatTables(results: Results): string {
   return [
     ...SECTIONS.flatMap(({ title, ids, caption }) => {
       const tables = formatSectionTables(results.rows.filter(({ id }) => ids.test(id)));
-      return tables.length === 0 ? [] : [`### ${title}`, wrap(caption), ...tables];
+      return tables.length === 0 ? [] : [`## ${title}`, wrap(caption), ...tables];
     }),
-    '### Test environment',
+    '## Test environment',
     formatEnvironment(results),
     formatFailures(results.rows),
   ].join('\n\n');

@@ -98,7 +98,7 @@ function formatService(comparison: Comparison): string {
   };
   const result = `The service holds a million records, and takes its snapshots **without a worker thread**. Its p99 latency is ${describe(comparison.ours)}. Go's is ${describe(comparison.baseline)}.`;
   if (isComparable(comparison.row)) return result;
-  return `${result} **These figures are not comparable**, because some snapshots [finished after the load had ended](#service-latency).`;
+  return `${result} **These figures are not comparable**, because some snapshots finished after the load had ended.`;
 }
 
 /** Go's faster configuration may trade memory for speed, so the sentence names its smallest too. */
