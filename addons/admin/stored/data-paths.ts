@@ -143,8 +143,16 @@ export function isAddress(argument: string): boolean {
   return /^[^/\\]*:\d+$/.test(argument);
 }
 
-/** Throws for what looks like a bare host or port, which would be mistaken for a new directory. */
+/** Throws for an address with a scheme, which would be mistaken for a directory. */
+export function assertNotURL(target: string): void {
+  const scheme = /^\s*([a-z][a-z\d+.-]+:\/\/)/i.exec(target)?.[1];
+  if (scheme === undefined) return;
+  throw new NotADataDirectory(`expected HOST:PORT or a directory, got a URL: remove ${scheme}`);
+}
+
+/** Throws for what looks like a URL, bare host or port, which would be taken for a directory. */
 export function assertNotBareHost(target: string): void {
+  assertNotURL(target);
   if (!/^(localhost|\d+|[\w-]+(\.[\w-]+)+)$/.test(target) || existsSync(target)) return;
   const text = `expected HOST:PORT, got ${target}; for a directory, write ./${target}`;
   throw new NotADataDirectory(text);

@@ -7,7 +7,7 @@ import { adviceText } from '../../admin/diagnosis/advice.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
 import type { Health } from '../../admin/diagnosis/diagnosis-types.ts';
 import { RUNBOOKS } from '../../admin/runbooks.ts';
-import { isAddress } from '../../admin/stored/data-paths.ts';
+import { assertNotURL, isAddress } from '../../admin/stored/data-paths.ts';
 import {
   Connection,
   type ConnectionFlags,
@@ -92,6 +92,7 @@ export function addStatus({ command, terminal, exit }: Program): void {
     .option('--watch', 'refresh every second until Ctrl-C')
     .option('--json', 'print one line of JSON')
     .action(async (target: string, flags: Flags) => {
+      assertNotURL(target);
       const found = isAddress(target) ? null : await stat(target).catch(nullIfMissing);
       const isDirectory = found?.isDirectory() === true;
       if (!isDirectory && !isAddress(target)) {

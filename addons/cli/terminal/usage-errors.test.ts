@@ -8,6 +8,9 @@ import { processTerminal } from './terminal.ts';
 it.each([
   ['restore FILE 127.0.0.1', 2, 'expected HOST:PORT, got 127.0.0.1'],
   ['backup localhost FILE', 2, 'expected HOST:PORT, got localhost'],
+  ['restore FILE tcp://127.0.0.1:1', 2, 'got a URL: remove tcp://'],
+  ['backup http://127.0.0.1:1 NEW', 2, 'got a URL: remove http://'],
+  ['status https://127.0.0.1:1', 2, 'got a URL: remove https://'],
   ['backup 127.0.0.1:1 FILE', 2, 'exists.\ncannot prompt without a terminal: add --yes'],
   ['restore FILE FILE', 2, 'expected a directory, got a file'],
   ['backup DIR DIR', 2, 'neither a regular file nor a pipe'],
