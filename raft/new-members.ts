@@ -1,7 +1,15 @@
-/** Checks the IDs and addresses that a caller is about to put into a configuration. */
+/** Checks the servers that a caller is about to put into a configuration. */
+import { describe } from '../internal/checks.ts';
+import { keyWord, wantsVote } from '../internal/member-keys.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { escapeName, printable } from '../internal/text.ts';
-import { type Configuration, type Server, type ServerID, serverOf } from './configuration.ts';
+import {
+  type Configuration,
+  type Server,
+  type ServerID,
+  ServerSuffrage,
+  serverOf,
+} from './configuration.ts';
 import type { Transport } from './ports/transport.ts';
 
 /** Returns the ID as an operator sees it: without control characters or surrounding spaces. */
@@ -29,7 +37,20 @@ export function checkNewAddress(trans: Transport, { address }: Pick<Server, 'add
   if (address !== '' && address !== trans.localAddr()) trans.assertDialable?.(address);
 }
 
-/** Checks each ID and address of `servers` that is not in `stored` already. */
+/** Throws for a voter with a key such as `nonVoter: true`, which would be ignored. */
+export function checkNewSuffrage(server: Partial<Server>): void {
+  if (server.suffrage !== ServerSuffrage.Voter) return;
+  for (const [key, value] of Object.entries<unknown>(server)) {
+    if (value === undefined || value === null || wantsVote(keyWord(key), value) !== false) continue;
+    throw new RaftError(
+      'ERR_INVALID_CONFIGURATION',
+      `server ${describe(server.id)} has the key ${describe(key)}, ` +
+        'did you mean suffrage: ServerSuffrage.Nonvoter?',
+    );
+  }
+}
+
+/** Checks whatever in `servers` is not in `stored` already. */
 export function checkNewMembers(
   trans: Transport,
   servers: readonly Pick<Server, 'id' | 'address'>[],
@@ -37,7 +58,10 @@ export function checkNewMembers(
 ): void {
   for (const server of servers) {
     const known = stored && serverOf(stored, server.id);
-    if (known === undefined) checkNewID(server.id);
+    if (known === undefined) {
+      checkNewID(server.id);
+      checkNewSuffrage(server);
+    }
     if (known?.address !== server.address) checkNewAddress(trans, server);
   }
 }

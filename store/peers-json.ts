@@ -1,5 +1,5 @@
 import { describe, invalidArgument } from '../internal/checks.ts';
-import { editDistance } from '../internal/edit-distance.ts';
+import { keyWord, wantsVote } from '../internal/member-keys.ts';
 import { needsNode } from '../internal/needs-node.ts';
 import {
   assertBoolean,
@@ -69,20 +69,9 @@ export function parsePeersJSON(text: string): Configuration {
   });
 }
 
-/** Returns whether a field asks for a vote, or `null` if it is about something else. */
-function wantsVote(word: string, value: unknown): boolean | null {
-  const text = String(value).toLowerCase();
-  if (word === 'suffrage') return text === '0' || text === 'voter';
-  if (word === 'role' && /^(non.?voter|learner)$/.test(text)) return false;
-  const isSet = !['false', '0', 'no', ''].includes(text);
-  if (/^vot(er?|ing)$/.test(word)) return isSet;
-  const isNegative = /^(nonvoting|learner|readreplica)$/.test(word);
-  return isNegative || editDistance(word, 'nonvoter') <= 2 ? !isSet : null;
-}
-
 /** Returns the key that was meant, if ignoring a field makes `server` differ from what it says. */
 function intendedKey(key: string, value: unknown, server: Server): string | null {
-  const word = key.toLowerCase().replaceAll(/^is|[^a-z]/g, '');
+  const word = keyWord(key);
   if (server.id === '' && /^(node|server|local)?(id|name)$/.test(word)) return 'id';
   if (server.address === '' && /add?r|host/.test(word)) return 'address';
   const isVoter = server.suffrage === ServerSuffrage.Voter;
