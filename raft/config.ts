@@ -93,7 +93,8 @@ export interface Config {
   trailingLogs: number;
   /**
    * How often the node checks whether a snapshot is due. Each wait is randomized to between one and
-   * two intervals. At least 5 ms. Default: 120,000.
+   * two intervals. At least 5 ms, and finite. A huge value disables automatic snapshots, so Go's
+   * nanoseconds are not rejected here. Default: 120,000.
    */
   snapshotInterval: number;
   /** The number of new entries that triggers a snapshot (§7). At least 0. Default: 8192. */
