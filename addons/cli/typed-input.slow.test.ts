@@ -15,39 +15,43 @@ import {
   recoverCluster,
   silentLogger,
 } from '../../index.ts';
+import { systemClock } from '../../internal/time/clock.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
 import { IDENTITY, writeRecord } from '../../raft/ports/stable.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';
 import { newWALStore } from '../../store/wal/index.ts';
-import { newTCPTransport } from '../../transport/index.ts';
+import { newTCPStreamLayer, newTCPTransport } from '../../transport/index.ts';
 import { serveAdmin } from '../admin/index.ts';
+import { AdminClient, dialerOver } from '../admin/requests/admin-client.ts';
+import { encodeBody } from '../admin/requests/bodies.ts';
+import { CONFIRM_RESET } from '../admin/requests/confirm-reset.ts';
 
 const STORED_IDS = ['b', 'b\n', 'b\r\n-5f3a', ' b ', '--yes', '`echo b`', 'it\'s "b"', '[b]*'];
 
 /** Starts a leader whose stored configuration lists a dead nonvoter under each of the IDs. */
-async function leaderOfDeadServers(host: string) {
+async function leaderOfDeadServers(host: string, localID = 'a') {
   const trans = await newTCPTransport(`${host}:0`, null, 1, 0);
   const store = newInmemStore();
   const parts = [store, store, newInmemSnapshotStore(), trans] as const;
-  const config = { ...defaultConfig(), localID: 'a', logger: silentLogger };
-  const self = { id: 'a', address: trans.localAddr(), suffrage: ServerSuffrage.Voter };
+  const config = { ...defaultConfig(), localID, logger: silentLogger };
+  const self = { id: localID, address: trans.localAddr(), suffrage: ServerSuffrage.Voter };
   const dead = [];
   for (const id of STORED_IDS)
     dead.push({ id, address: await freeAddress(), suffrage: ServerSuffrage.Nonvoter });
-  await bootstrapCluster(config, ...parts, { servers: [self] });
-  await writeRecord(store, IDENTITY, { clusterID: '0123456789abcdef'.repeat(2), serverID: 'a' });
+  await bootstrapCluster(config, ...parts, { servers: [{ ...self, id: 'a' }] });
+  await writeRecord(store, IDENTITY, {
+    clusterID: '0123456789abcdef'.repeat(2),
+    serverID: localID,
+  });
   await recoverCluster(config, new ListFSM(), ...parts, { servers: [self, ...dead] });
   const raft = await newRaft(config, new ListFSM(), ...parts);
   onTestFinished(() => raft.shutdown().then(() => {}));
   serveAdmin(raft);
   await raft.leaderCh().receive();
-  const ids = () =>
-    raft
-      .getConfiguration()
-      .configuration()
-      .servers.map(({ id }) => id);
-  return { address: self.address, ids, clusterID: raft.clusterID() };
+  const servers = () => raft.getConfiguration().configuration().servers;
+  const ids = () => servers().map(({ id }) => id);
+  return { address: self.address, servers, ids, clusterID: raft.clusterID() };
 }
 
 it.for(['bash', 'zsh'] as const)(
@@ -84,6 +88,35 @@ it('removes a member whose stored ID has a line break when it is reset', async (
   const { out } = await quorate('reset', directory, '--address', `${address}\n`);
   expect(out).toContain('has been removed');
   expect(ids()).toEqual(['a', ...STORED_IDS.filter((id) => id !== 'b\n')]);
+});
+
+it('resets a member by the ID that status shows', async () => {
+  const { address, ids, clusterID } = await leaderOfDeadServers('127.0.0.1');
+  const directory = await temporaryDirectory(onTestFinished);
+  const store = await newWALStore({ path: join(directory, 'raft') });
+  await writeRecord(store, IDENTITY, { clusterID, serverID: 'b\n' });
+  await store.close();
+  const { out, err } = await quorate('reset', directory, '--address', address, '--id', 'b\\n');
+  expect(out + err).toContain('has been removed');
+  expect(ids()).not.toContain('b\n');
+});
+
+it('confirms no reset of a running member that is named as status shows it', async () => {
+  const { address, clusterID } = await leaderOfDeadServers('127.0.0.1', 'a\n');
+  const layer = await newTCPStreamLayer('127.0.0.1:0', null);
+  const client = new AdminClient(dialerOver(layer), systemClock, '');
+  onTestFinished(() => client.close().then(() => layer.close()));
+  const body = encodeBody({ clusterID, id: 'a\\n' });
+  await expect(
+    client.call(address, { kind: CONFIRM_RESET.kind, body, timeoutMs: 60_000 }),
+  ).rejects.toThrow('fewer than a majority');
+});
+
+it.each([' b ', 'b\n'])('takes the stored ID %j in "members add" for that member', async (id) => {
+  const { address, servers } = await leaderOfDeadServers('127.0.0.1');
+  const listed = servers().find((one) => one.id === id)?.address ?? '';
+  const result = await quorate('members', 'add', address, id, listed, '--nonvoter', '--yes');
+  expect(result).toMatchObject({ code: 0, out: expect.stringContaining('is a nonvoter already') });
 });
 
 it('trims the addresses and the ID of a new server', async () => {

@@ -3,7 +3,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 import { assertNonEmptyString, assertString, objectOf } from '../../../internal/validators.ts';
 import type { AdminStatus } from '../admin-status.ts';
-import { readNothing } from './bodies.ts';
+import { findMember, readNothing } from './bodies.ts';
 import { assertClusterID } from './members.ts';
 import {
   type AdminRequest,
@@ -50,10 +50,11 @@ function isResponding(id: ServerID, leader: AdminStatus): boolean {
  * server is running, which means that the caller has a copy of its data.
  */
 export function confirmResetHandler(target: AdminTarget): Handler {
-  return createHandler(CONFIRM_RESET, async ({ clusterID, id }, caller) => {
-    target.logger.info({ caller: caller.name, id }, 'admin request: reset a server');
+  return createHandler(CONFIRM_RESET, async ({ clusterID, id: given }, caller) => {
+    target.logger.info({ caller: caller.name, id: given }, 'admin request: reset a server');
     const raft = requireNode(target);
     const before = target.status();
+    const id = findMember(before.members, given)?.id ?? given;
     const { clock } = target;
     assertClusterID(before, clusterID);
     const index = await raft.access.barrier(null);

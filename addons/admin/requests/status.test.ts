@@ -45,3 +45,10 @@ it('reads the status of a server that sends no certificate warning time', () => 
   const status = decodeBody('status', encodeBody(sent), STATUS.readResult);
   expect(status).toMatchObject({ certificateExpiryMs: 5, certificateWarningMs: null });
 });
+
+it('spells an emptied voter as it spells that member', () => {
+  const member = { id: 'b\n', address: 'b:1', suffrage: 0 };
+  const sent = { ...EMPTY_STATUS, members: [member], emptiedVoters: [member.id] };
+  const { members, emptiedVoters } = decodeBody('status', encodeBody(sent), STATUS.readResult);
+  expect(emptiedVoters).toEqual(members.map(({ id }) => id));
+});

@@ -70,7 +70,7 @@ const readStatus = objectOf<AdminStatus>(
     commitIndex: assertFiniteNumber,
     fsmIndex: assertFiniteNumber,
     hasData: assertBoolean,
-    emptiedVoters: listOf(readPrintable),
+    emptiedVoters: listOf(readID),
     members: listOf(readServer),
     configurationIndex: assertFiniteNumber,
     followers: listOf(readFollower),

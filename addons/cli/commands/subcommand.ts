@@ -31,7 +31,6 @@ export function addSubcommand(
     if (argument.name().includes('address')) argument.argParser(readAddress);
     // A stored ID may have any characters, so it is not trimmed, but spelled as the status shows it.
     if (argument.name() === 'id') argument.argParser(escapeName);
-    if (argument.name() === 'new-id') argument.argParser((text) => text.trim());
   }
   return subcommand;
 }

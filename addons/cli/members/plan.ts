@@ -1,5 +1,5 @@
 import { Configuration, ConfigurationChangeCommand, type Server } from '../../../index.ts';
-import { QUORATE } from '../../../internal/text.ts';
+import { escapeName, QUORATE } from '../../../internal/text.ts';
 import { asError, nextConfiguration } from '../../../raft/internal.ts';
 import type { MemberChange } from '../../admin/requests/members.ts';
 import { RUNBOOKS } from '../../admin/runbooks.ts';
@@ -51,9 +51,16 @@ function membersAfter(
   }
 }
 
+/** Trims the ID of a server to add, unless a member has exactly that ID. */
+function resolveID(members: readonly Server[], { id, address }: RequestedChange): string {
+  const shown = escapeName(id);
+  return address === undefined || members.some((one) => one.id === shown) ? shown : id.trim();
+}
+
 /** Plans a change. Throws if it is invalid or would cause quorum loss. */
-export function planChange(view: View, requested: RequestedChange): Plan {
+export function planChange(view: View, given: RequestedChange): Plan {
   const { leader, running } = view;
+  const requested = { ...given, id: resolveID(leader.members, given) };
   const { action, id, address = memberOf(leader.members, id).address } = requested;
   if (leader.isReplica) rejectReplicaSuffrageChange(requested);
   if (action === 'promote' && !running.has(id)) {
