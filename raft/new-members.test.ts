@@ -179,6 +179,18 @@ describe('a stored configuration that would be rejected today', () => {
     expect(raft.getConfiguration().configuration().servers).toMatchObject([{ id: 'a\n' }]);
   });
 
+  it('fails a bootstrap with ErrCantBootstrap after the member was removed', async () => {
+    const server = await open();
+    const members = server.members('b\n', 'no port');
+    await server.plant(members);
+    const raft = await server.start();
+    await raft.leaderCh().receive();
+    await raft.removeServer('b\n');
+    await expect(raft.bootstrapCluster(members)).rejects.toMatchObject({
+      code: 'ERR_CANT_BOOTSTRAP',
+    });
+  });
+
   it('is recovered under its IDs', async () => {
     const server = await open('a\n');
     const members = server.members('b\n', '127.0.0.1:1');

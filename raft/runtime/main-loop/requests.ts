@@ -259,7 +259,9 @@ export class Requests {
 
   /** Requests the first configuration of a cluster. */
   bootstrap(configuration: Configuration): Future<void> {
-    const invalid = this.#newMemberError(configuration.servers);
+    // Programs bootstrap at every start and ignore ErrCantBootstrap, so their list may be outdated.
+    const isEmpty = this.#context.node.configurations.latest.servers.length === 0;
+    const invalid = isEmpty ? this.#newMemberError(configuration.servers) : null;
     if (invalid !== null) return rejectedFuture(invalid, this.#context.clock);
     return this.#submit((requestID) => ({ kind: 'bootstrap', configuration, requestID }));
   }
