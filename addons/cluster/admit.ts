@@ -3,9 +3,9 @@
 import { type IndexFuture, type Server, ServerSuffrage } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { cliCommand } from '../../internal/shell-command.ts';
-import { QUORATE } from '../../internal/text.ts';
+import { escapeName, QUORATE } from '../../internal/text.ts';
 import { resolvesWithin } from '../../internal/time/wait.ts';
-import { hasCode } from '../../raft/internal.ts';
+import { checkNewID, hasCode } from '../../raft/internal.ts';
 import { createHandler, type Handler } from '../admin/requests/request.ts';
 import { identify, UnsupportedServerError } from './call-once.ts';
 import type { LocalServer } from './local-server.ts';
@@ -74,8 +74,8 @@ async function assertMoved(local: LocalServer, member: Server, joiner: Identity)
     if (hasCode(error, 'ERR_TRANSPORT_TIMEOUT')) throw error;
     return { id: error instanceof UnsupportedServerError ? error.serverID : '', address };
   });
-  // Both addresses may lead to the same process, as an IP address and a host name do.
-  if (there.id !== id || there.address === joiner.address) return;
+  // A probe escapes the ID. Both addresses may lead to one process, as an IP address and a name do.
+  if (escapeName(there.id) !== escapeName(id) || there.address === joiner.address) return;
   const text = `${id} is still running at ${address}, so this server is a copy`;
   throw new RaftError('ERR_ID_IN_USE', `${text}. ${RESET_HINT}`);
 }
@@ -115,6 +115,7 @@ export async function admit(local: LocalServer, request: JoinRequest): Promise<n
   if (member === undefined && joiner.lastIndex > 0 && raft.access.wasRemoved(id)) {
     throw new RaftError('ERR_REMOVED', `${id} was removed from this cluster. ${RESET_HINT}`);
   }
+  if (member === undefined) checkNewID(id); // before another member is removed for its sake
   if (member?.address !== address) {
     if (member !== undefined || occupant !== undefined) assertOursOrEmpty(local, joiner);
     if (member !== undefined) await assertMoved(local, member, joiner);

@@ -30,8 +30,8 @@ export interface ClusterMember {
    * @param seeds where to ask for the leader. An empty server joins whichever cluster they lead to
    * @returns a future. Errors: `ERR_REMOVED` if an operator removed this server, `ERR_ID_IN_USE` if
    *   it is a copy or an empty namesake of a member at another address, `ERR_PERMISSION_DENIED`,
-   *   `ERR_UNAUTHENTICATED`, `ERR_INVALID_ADDRESS`, `ERR_TIMEOUT`, `ERR_ABORTED`,
-   *   `ERR_RAFT_SHUTDOWN`
+   *   `ERR_UNAUTHENTICATED`, `ERR_INVALID_ADDRESS`, `ERR_INVALID_CONFIGURATION`, `ERR_TIMEOUT`,
+   *   `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
    */
   join(seeds: Seeds, options?: JoinOptions): Future<void>;
 

@@ -30,7 +30,7 @@ async function assertEmpty(local: LocalServer, seed: ServerAddress, signal: Abor
 /** See `ClusterMember.init`. */
 export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future<void> {
   const { raft, id, address } = local;
-  const seeds = readSeeds(given);
+  const seeds = readSeeds(local, given);
   return keepTrying(local, {
     timeout,
     failure: 'no cluster was created',
@@ -41,7 +41,7 @@ export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future
       // Each server raises its flag before it asks, so at least one of two sees the other's.
       local.initializing += 1;
       try {
-        const others = (await seeds()).filter((seed) => seed !== address);
+        const others = await seeds();
         const checks = await Promise.allSettled(
           others.map((one) => assertEmpty(local, one, ended)),
         );

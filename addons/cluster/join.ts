@@ -49,9 +49,8 @@ async function askSeed(local: LocalServer, seed: ServerAddress, signal: AbortSig
 
 /** Never dials the stored configuration: in a copied directory, it leads to the original cluster. */
 async function askSeeds(local: LocalServer, seeds: ServerAddress[], signal: AbortSignal) {
-  const others = seeds.filter((seed) => seed !== local.address);
   try {
-    return await Promise.any(others.map((seed) => askSeed(local, seed, signal)));
+    return await Promise.any(seeds.map((seed) => askSeed(local, seed, signal)));
   } catch (thrown) {
     const errors = assertArray('errors', Object(thrown).errors).map(asError);
     const invalid = errors.find((error) => hasCode(error, 'ERR_INVALID_ADDRESS'));
@@ -80,7 +79,7 @@ async function askLeader(local: LocalServer, leader: Leader, wish: Wish, signal:
 
 /** See `ClusterMember.join`. */
 export function join(local: LocalServer, given: Seeds, options: JoinOptions): Future<void> {
-  const seeds = readSeeds(given);
+  const seeds = readSeeds(local, given);
   const { timeoutMs, signal } = parseTimeout(options, 'nonvoter', 'replace');
   const wish = {
     joiner: { id: local.id, address: local.address },
@@ -91,7 +90,7 @@ export function join(local: LocalServer, given: Seeds, options: JoinOptions): Fu
     timeout: { timeout: timeoutMs, signal },
     failure: 'this server did not join',
     waiting: 'waiting to join the cluster',
-    finalCodes: ['ERR_REMOVED', 'ERR_ID_IN_USE'],
+    finalCodes: ['ERR_REMOVED', 'ERR_ID_IN_USE', 'ERR_INVALID_CONFIGURATION'],
     async attempt(ended) {
       const known = ownLeader(local);
       const leader = known ?? (await askSeeds(local, await seeds(), ended));

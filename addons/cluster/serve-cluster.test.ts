@@ -2,8 +2,18 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
-import { defaultConfig, newRaft, silentLogger, type Transport } from '../../index.ts';
+import {
+  Configuration,
+  defaultConfig,
+  newRaft,
+  ServerSuffrage,
+  silentLogger,
+  type Transport,
+} from '../../index.ts';
 import { systemClock } from '../../internal/time/clock.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { configurationProposal } from '../../raft/core/membership/configuration-entries.ts';
+import { IDENTITY, KEY_CURRENT_TERM, writeRecord } from '../../raft/ports/stable.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';
 import {
@@ -25,14 +35,13 @@ import { APPLY, HELLO, IDENTIFY, READ_INDEX } from './requests.ts';
 
 const LOOPBACK = '127.0.0.1:0';
 
-async function startNode(localID: string, transport: Transport) {
+async function startNode(localID: string, transport: Transport, store = newInmemStore()) {
   const applied: string[] = [];
   const fsm = typedFSM({
     apply: (command: string) => ({ count: applied.push(command) }),
     snapshot: () => [],
     restore() {},
   });
-  const store = newInmemStore();
   const config = { ...defaultConfig(), localID, eagerCommit: true, logger: silentLogger };
   const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);
   onTestFinished(() => raft.shutdown({ transferLeadership: false }));
@@ -47,6 +56,13 @@ async function start(id: string, layer?: Promise<StreamLayer>) {
   const node = await startNode(id, await transportOver(layer));
   const cluster = serveCluster(node.raft);
   return { ...node, cluster, commands: typed(cluster, node.fsm) };
+}
+
+/** Starts an empty node whose store has recorded its ID, which may therefore be any text. */
+async function startStored(serverID: string, address = LOOPBACK) {
+  const store = newInmemStore();
+  await writeRecord(store, IDENTITY, { clusterID: '', serverID });
+  return startNode(serverID, await transportOver(newTCPStreamLayer(address, null)), store);
 }
 
 /** A leader, and a non-voter that cannot depose it on a slow machine. */
@@ -83,6 +99,43 @@ it('names the mistakes in its setup', async () => {
   for (const call of [cluster.join(['localhost']), cluster.init(['localhost'])]) {
     await expect(call).rejects.toMatchObject({ code: 'ERR_INVALID_ADDRESS' });
   }
+});
+
+it.each(['https://localhost:1', 'localhost', '127.0.0.1:0'])(
+  'rejects the seed %s, whatever the other seeds answer',
+  async (seed) => {
+    const [a, b] = [await start('a'), await start('b')];
+    await a.cluster.init([a.address], 0);
+    await a.raft.leaderCh().receive();
+    const invalid = { code: 'ERR_INVALID_ADDRESS' };
+    await expect(b.cluster.init([a.address, seed], 0)).rejects.toMatchObject(invalid);
+    await expect(b.cluster.join(() => [a.address, seed])).rejects.toMatchObject(invalid);
+  },
+);
+
+it('evicts nobody for a joiner whose stored ID cannot be added', async () => {
+  const { a, b } = await pair();
+  await b.raft.shutdown();
+  const { raft } = await startStored('c\n', b.address);
+  const error = await serveCluster(raft).join([a.address], { replace: true }).error();
+  expect(a.raft.status().members).toMatchObject([{ id: 'a' }, { id: 'b' }]);
+  expect(error).toMatchObject({ code: 'ERR_INVALID_CONFIGURATION' });
+});
+
+it('detects the copy of a member that only speaks Raft, whatever its stored ID', async () => {
+  const [original, copy] = [await startStored('b\n'), await startStored('b\n')];
+  const [transport, store] = [await transportOver(), newInmemStore()];
+  const members = new Configuration([
+    { id: 'a', address: transport.localAddr() },
+    { id: 'b\n', address: original.address, suffrage: ServerSuffrage.Nonvoter },
+  ]);
+  const entry = configurationProposal(members, transport, false);
+  await store.setUint64(KEY_CURRENT_TERM, 1);
+  await store.storeLog({ index: 1, term: 1, ...entry, appendedAt: ZERO_TIME });
+  const a = await startNode('a', transport, store);
+  serveCluster(a.raft);
+  const joining = serveCluster(copy.raft).join([a.address], { nonvoter: true });
+  await expect(joining).rejects.toMatchObject({ code: 'ERR_ID_IN_USE' });
 });
 
 it('fails the calls of a node that had already stopped', async () => {
