@@ -52,9 +52,10 @@ export function editSearchScript(siteDirectory: string, pinned: PinnedResults): 
   edit(/(\w+)=\1\+\w+\+\w+\.id\b/, (key) => `${key}+','`);
   // Search for `Config` when given `raft.Config`, and for `apply` when given `apply()` or
   // `raft.apply(data)`. Metric names, such as `raft.apply`, continue in lowercase and are not calls.
+  // Drop a final colon or question mark, because TypeDoc boosts titles that start with the query.
   edit(
     /\.value\.trim\(\)/,
-    (query) => String.raw`${query}.replace(/^raft\.(?=[A-Z]|\w+\()|(?<=\w)\(.*/g, '')`,
+    (query) => String.raw`${query}.replace(/^raft\.(?=[A-Z]|\w+\()|(?<=\w)(\(.*|[:?]$)/g, '')`,
   );
   edit(/(\w+)\.split\(" "\)\.map\([^;]*?\.join\(" "\)/, (_, query) => `toLunrQuery(${query})`);
   edit(

@@ -127,6 +127,7 @@ it('ranks the counterpart first for every name in hashicorp/raft', async () => {
 it.each([
   ['error: disk full', 'error disk full'],
   ['ERR_OUTCOME_UNKNOWN:', 'ERR_OUTCOME_UNKNOWN'],
+  ['cluster size:', 'cluster size'],
   ['"fencing token"', 'fencing token'],
   ['--accept-data-loss', 'accept data loss'],
   ['~snapshot^ +restore\\', 'snapshot restore'],
