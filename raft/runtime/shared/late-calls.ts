@@ -1,7 +1,7 @@
 import { newDeferred } from '../../../internal/deferred.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { nextTurn } from '../../../internal/time/next-turn.ts';
-import { sleep } from '../../../internal/time/wait.ts';
+import { sleep, unstoppableTimers } from '../../../internal/time/wait.ts';
 
 /** How long a snapshot is held back if the FSM may still be reading or writing. */
 export const LATE_CALL_GRACE_MS = 1000;
@@ -41,7 +41,8 @@ export class LateCalls {
     const isExpected = this.#isExpected;
     this.#isExpected = false;
     await nextTurn(this.#clock);
-    if (isExpected && this.#error === null) await sleep(this.#clock, LATE_CALL_GRACE_MS, signal);
+    if (isExpected && this.#error === null)
+      await sleep(unstoppableTimers(this.#clock), LATE_CALL_GRACE_MS, signal);
   }
 
   throwIfAny(): void {

@@ -162,8 +162,10 @@ export async function persistInto(
       const text = 'persist() canceled the sink, but did not throw an error';
       throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);
     }
-    if (closed === null && writes.looksUnfinished) lateCalls?.expect();
+    const looksUnfinished = closed === null && writes.looksUnfinished;
     await writes.end();
+    // No await before `wait`, or a concurrent snapshot could take the delay instead of this one.
+    if (looksUnfinished) lateCalls?.expect();
     await lateCalls?.wait(signal);
     signal?.throwIfAborted();
     lateCalls?.throwIfAny();

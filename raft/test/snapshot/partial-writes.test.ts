@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   applyMany,
   beforeNextSinkCloses,
@@ -6,7 +6,8 @@ import {
 } from '../../../dev/fixtures/behavior.ts';
 import { voters } from '../../../dev/fixtures/core.ts';
 import { stoppedNode } from '../../../dev/fixtures/recovery.ts';
-import { ListFSM } from '../../../dev/fixtures/runtime.ts';
+import { ListFSM, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { ManualClock } from '../../../dev/fixtures/transport/manual-clock.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { allBytes } from '../../../testing/kit/all-bytes.ts';
@@ -14,6 +15,7 @@ import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 import { LateCalls } from '../../runtime/shared/late-calls.ts';
+import { MemorySink, persistInto } from '../../runtime/snapshot/persist.ts';
 import { SnapshotStream } from '../../runtime/snapshot/snapshot-stream.ts';
 
 type Sleep = (ms: number) => Promise<unknown>;
@@ -161,4 +163,32 @@ it.each<[Persist, string]>([
   const snapshot = { persist: (sink: SnapshotSink) => persist(sink, sleep), release() {} };
   const stream = new SnapshotStream(snapshot, new LateCalls(systemClock));
   await expect(allBytes(stream.chunks())).rejects.toThrow(message);
+});
+
+it('recovers an empty state on a stopped clock and fake timers', async () => {
+  const { node, store, snaps } = await stoppedNode();
+  const fsm = new CustomFSM();
+  fsm.persist = () => {};
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const config = { ...node.config, clock: new ManualClock() };
+  await recoverCluster(config, fsm, store, store, snaps, node.transport, voters('a'));
+  expect(await snaps.list()).toMatchObject([{ size: 0 }]);
+});
+
+it('waits for a late write even if another persist() ends at the same time', async () => {
+  const { time } = new TestCluster();
+  const lateCalls = new LateCalls(time.clock);
+  const run = (persist: (sink: SnapshotSink) => unknown) =>
+    persistInto(new MemorySink(), { persist, release() {} }, undefined, undefined, lateCalls);
+  const healthy = run((sink) => void sink.close());
+  const late = run(
+    (sink) =>
+      void time.clock
+        .sleep(20)
+        .then(() => sink.write(BYTES))
+        .catch(() => {}),
+  );
+  const [, result] = await time.result(Promise.allSettled([healthy, late]));
+  expect(result).toMatchObject({ reason: { message: expect.stringContaining(LATE) } });
 });
