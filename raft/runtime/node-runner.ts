@@ -41,6 +41,7 @@ import type { LateCalls } from './shared/late-calls.ts';
 import type { NodeDependencies } from './shared/node-dependencies.ts';
 import { InFlightEntries, PendingReplies } from './shared/pending-replies.ts';
 import { type Published, toPublished, withStepDown } from './shared/published.ts';
+import { Rejoin } from './shared/rejoin.ts';
 import { assertNotInUse, awaitShutdownTasks, markInUseUntil } from './shutdown.ts';
 import type { DurableState } from './snapshot/durable-state.ts';
 import { FullSnapshots } from './snapshot/full-snapshots.ts';
@@ -75,6 +76,7 @@ export class NodeRunner implements NodeContext {
   readonly fsm: FsmLoop;
   readonly durable: DurableState | null;
   readonly lateCalls: LateCalls;
+  readonly rejoin = new Rejoin();
   readonly snapshots: SnapshotLoop;
   readonly fullSnapshots: FullSnapshots | null;
   readonly requests: Requests;

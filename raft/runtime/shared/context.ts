@@ -10,6 +10,7 @@ import type { LateCalls } from './late-calls.ts';
 import type { NodeDependencies } from './node-dependencies.ts';
 import type { InFlightEntries, PendingReplies } from './pending-replies.ts';
 import type { Published } from './published.ts';
+import type { Rejoin } from './rejoin.ts';
 
 /** State shared by the components of a running node. `NodeRunner` passes itself to each one. */
 export interface NodeContext {
@@ -28,6 +29,7 @@ export interface NodeContext {
   /** `null` for a purely in-memory FSM. */
   readonly durable: DurableState | null;
   readonly lateCalls: LateCalls;
+  readonly rejoin: Rejoin;
   /** Resolves once the log is durable up to `index`. Returns undefined if it already is. */
   untilSynced(index: number): Promise<void> | undefined;
   readonly published: Published;

@@ -75,15 +75,21 @@ export class BuildVerifier {
   /**
    * Captures the live FSM's encoding, at the index of `planned` or a later one. Returns `null` if
    * the build is not to be verified. Rejects if a restore has happened since `planned`.
+   *
+   * @param mayPause false to verify only if that is cheap
    */
-  async encodeIfDue(planned: CapturedState<unknown>): Promise<LiveEncoding | null> {
+  async encodeIfDue(
+    planned: CapturedState<unknown>,
+    mayPause = true,
+  ): Promise<LiveEncoding | null> {
     const { epoch } = planned;
     if (!this.#isComparable) return null;
     const maxReplayBytes = await this.#maxCheapReplayBytes(epoch);
-    const isDue = (): boolean => this.#isRequired(epoch) || epoch.replayBytes < maxReplayBytes;
+    const isRequired = (): boolean => mayPause && this.#isRequired(epoch);
+    const isDue = (): boolean => isRequired() || epoch.replayBytes < maxReplayBytes;
     if (!isDue()) return null;
     const { snapshot, ...captured } = await this.#fsm.capture(async () =>
-      isDue() ? this.#encode(epoch) : null,
+      isDue() ? this.#encode(epoch, isRequired()) : null,
     );
     epoch.signal.throwIfAborted();
     return snapshot && { ...captured, snapshot };
@@ -151,10 +157,13 @@ export class BuildVerifier {
   }
 
   /** Encodes the live FSM. Returns `null` if that fails or is canceled. Commands must be paused. */
-  async #encode(epoch: StateEpoch): Promise<DigestSink | null> {
+  async #encode(
+    epoch: StateEpoch,
+    isRequired = this.#isRequired(epoch),
+  ): Promise<DigestSink | null> {
     const { dependencies, clock, node } = this.#context;
     if (epoch.signal.aborted) return null;
-    const maxBytes = this.#isRequired(epoch) ? undefined : MAX_ENCODING_BYTES;
+    const maxBytes = isRequired ? undefined : MAX_ENCODING_BYTES;
     const sink = new DigestSink(MAX_ENCODING_BYTES, maxBytes, new TimeSlicer(clock).start());
     const startMs = clock.monotonicMs();
     try {
