@@ -8,7 +8,7 @@ import { resolvesWithin } from '../../internal/time/wait.ts';
 import { checkNewID, hasCode } from '../../raft/internal.ts';
 import { createHandler, type Handler } from '../admin/requests/request.ts';
 import { identify, UnsupportedServerError } from './call-once.ts';
-import type { LocalServer } from './local-server.ts';
+import { dialAddress, type LocalServer } from './local-server.ts';
 import {
   assertAddressee,
   IDENTIFY,
@@ -94,6 +94,18 @@ function assertMayReplace(local: LocalServer, occupant: Server, isNew: boolean, 
   throw new RaftError('ERR_ADDRESS_IN_USE', text);
 }
 
+/** Throws if a member is a Go server. It would take the next server at `address` for the last. */
+async function assertNoGoServer(local: LocalServer, members: readonly Server[], address: string) {
+  const others = members.filter((member) => member.id !== local.id && member.address !== address);
+  const ask = (member: Server) => identify(local, dialAddress(local, member), local.closing);
+  for (const answer of await Promise.allSettled(others.map(ask))) {
+    const error: unknown = answer.status === 'rejected' && answer.reason;
+    if (!(error instanceof UnsupportedServerError && error.mayBeGo)) continue;
+    const text = `${address} cannot be reused, because ${error.message}. Choose a new address`;
+    throw new RaftError('ERR_ADDRESS_IN_USE', text);
+  }
+}
+
 /** Makes the changes that the joiner needs. Each fails if another change came between. */
 export async function admit(local: LocalServer, request: JoinRequest): Promise<null> {
   const { raft, logger, clock } = local;
@@ -121,6 +133,7 @@ export async function admit(local: LocalServer, request: JoinRequest): Promise<n
     if (member !== undefined) await assertMoved(local, member, joiner);
     if (occupant !== undefined) {
       assertMayReplace(local, occupant, member === undefined, request.replace);
+      await assertNoGoServer(local, members, address);
       await change(raft.removeServer(occupant.id, index, LEADER_TIMEOUT_MS));
       logger.warn({ removed: occupant.id, joiner: id }, 'removed a member that was replaced');
     }

@@ -17,10 +17,14 @@ const IDENTIFY_TIMEOUT_MS = 2000;
 export class UnsupportedServerError extends RaftError {
   /** Empty if the server did not tell. */
   readonly serverID: ServerID;
+  /** False if it has the admin API, and so is not a Go server. */
+  readonly mayBeGo: boolean;
 
-  constructor(serverID: ServerID, address: ServerAddress) {
+  constructor(serverID: ServerID, address: ServerAddress, mayBeGo: boolean) {
     const who = `${serverID || 'the server'} at ${address}`;
-    super('ERR_UNSUPPORTED_PROTOCOL', `${who} is a Go server, or has not called serveCluster()`);
+    const problem = `${mayBeGo ? 'is a Go server, or ' : ''}has not called serveCluster()`;
+    super('ERR_UNSUPPORTED_PROTOCOL', `${who} ${problem}`);
+    this.mayBeGo = mayBeGo;
     this.serverID = serverID;
   }
 }
@@ -64,7 +68,8 @@ export async function detectingUnsupported<T>(
         client.probe(address, IDENTIFY_TIMEOUT_MS),
       ).catch(() => null);
       if (!isUnknown && probe === null) throw error;
-      if (isUnknown || attempt === 2) throw new UnsupportedServerError(probe?.id ?? '', address);
+      if (isUnknown || attempt === 2)
+        throw new UnsupportedServerError(probe?.id ?? '', address, !isUnknown);
     }
   }
 }

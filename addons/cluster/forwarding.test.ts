@@ -2,8 +2,13 @@ import { expect, it, vi } from 'vitest';
 import { INVALID_COMMAND } from '../../dev/sim/cluster/list-fsm.ts';
 import { type RunningServer, SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
 import type { ApplyFuture } from '../../index.ts';
-import { utf8 } from '../../internal/bytes.ts';
+import { concatBytes, utf8 } from '../../internal/bytes.ts';
 import { newDeferred } from '../../internal/deferred.ts';
+import { SimStreamLayer } from '../../testing/sim/network/sim-stream-layer.ts';
+import { encodeFrame, PROTOCOL_HEADER, PROTOCOL_VERSION } from '../admin/protocol/frames.ts';
+import { encodeBody } from '../admin/requests/bodies.ts';
+import { STATUS } from '../admin/requests/status.ts';
+import { READ_INDEX } from './requests.ts';
 
 const MIB = 2 ** 20;
 
@@ -147,7 +152,10 @@ it.each(['admin', 'nothing'] as const)('fails at once if the leader serves %s', 
   const [a, b] = [await sim.found('a', { serves }), await sim.start('b')];
   await sim.call(a, () => a.raft.addVoter('b', b.address));
   const startMs = sim.world.scheduler.nowMs;
-  const cause = { code: 'ERR_UNSUPPORTED_PROTOCOL', message: expect.stringMatching('Go server') };
+  const cause = {
+    code: 'ERR_UNSUPPORTED_PROTOCOL',
+    message: expect.stringMatching('serveCluster'),
+  };
   const write = () => sim.call(b, () => b.apply('x'));
   await expect(write()).rejects.toMatchObject({ code: 'ERR_NOT_APPLIED', cause });
   await expect(write()).rejects.toMatchObject({ code: 'ERR_NOT_APPLIED', cause });
@@ -322,4 +330,29 @@ it('fails every call once the node has stopped', async () => {
   const { result: waiting } = await sim.begin(lone, calls);
   await sim.call(lone, () => lone.raft.shutdown({ transferLeadership: false }));
   expect([await sim.settle(waiting), await sim.call(lone, calls)]).toEqual([expected, expected]);
+});
+
+it("starts a follower's requests together, but admin requests one per turn", async () => {
+  const sim = new SimulatedCluster();
+  const [a, b] = [await sim.found('a'), await sim.start('b')];
+  const { network, scheduler, randomFor } = sim.world;
+  const body = encodeBody({ id: 'a', clusterID: a.raft.clusterID() });
+  /** Sends 32 requests at once, and counts the turns in which their handler calls `method`. */
+  const turnsFor = async (kind: number, method: 'readIndex' | 'status') => {
+    const turns: number[] = [];
+    const original = a.raft[method].bind(a.raft) as () => never;
+    vi.spyOn(a.raft, method).mockImplementation(() => {
+      turns.push(scheduler.eventsRun);
+      return original();
+    });
+    const frames = Array.from({ length: 32 }, (_, i) => encodeFrame({ id: i + 1, kind, body }));
+    const port = new SimStreamLayer(network, b.process, b.address, randomFor('port'), true);
+    const stream = await sim.call(b, () => port.dial(a.address, 0));
+    stream.start({ received() {}, ended() {}, drained() {}, failed() {} });
+    stream.write(concatBytes([Uint8Array.of(PROTOCOL_HEADER, PROTOCOL_VERSION), ...frames]));
+    await sim.until(() => turns.length >= frames.length);
+    return new Set(turns).size;
+  };
+  expect(await turnsFor(READ_INDEX.kind, 'readIndex')).toBeLessThanOrEqual(2);
+  expect(await turnsFor(STATUS.kind, 'status')).toBe(32);
 });

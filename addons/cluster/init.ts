@@ -15,7 +15,6 @@ function refusal(text: string): RaftError {
 /** Throws unless a server confirms that it is empty. A server that is down may have data. */
 async function assertEmpty(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {
   const peer = await identify(local, seed, signal).catch((error: unknown) => {
-    if (hasCode(error, 'ERR_INVALID_ADDRESS')) throw error;
     throw wrapError('ERR_PEER_UNREACHABLE', `cannot confirm that ${seed} is empty`, error);
   });
   if (peer.id === local.id && peer.address === local.address) return;

@@ -108,6 +108,28 @@ it('replaces the member at its address if asked to', async () => {
   expect(a.members).toEqual(['a', 'b', 'd']);
 });
 
+it('replaces no member at the same address while a Go server is a member', async () => {
+  const { sim, join, succeed } = setUp();
+  const { a, c, seeds } = await sim.three();
+  const go = await sim.start('go', { serves: 'nothing' });
+  await sim.call(a, () => a.raft.addVoter('go', go.address));
+  const d = await succeed(c, 'd');
+  await expect(join(d, seeds, { replace: true, timeout: 1000 })).rejects.toThrow('a new address');
+  await join(await sim.restart(d, 'sim:new'), seeds);
+  expect(a.members).toEqual(['a', 'b', 'c', 'd', 'go']);
+});
+
+it('does not add a server whose data is of unknown origin', async () => {
+  const { sim, join } = setUp();
+  const a = await sim.found('a');
+  // It has no cluster ID, because it never had a leader.
+  const old = await sim.start('old');
+  const servers = ['old', 'absent'].map((id) => ({ id, address: `sim:${id}` }));
+  await sim.call(old, () => old.raft.bootstrapCluster({ servers }));
+  await expect(join(old, [a.address], { timeout: 2000 })).rejects.toThrow('did not become a');
+  expect(a.members).toEqual(['a']);
+});
+
 it('evicts nobody for a wrong address, or for a member that took it', async () => {
   const { sim, join } = setUp();
   const { a, c, seeds } = await sim.three();
@@ -214,6 +236,18 @@ it('updates the address of the only server', async () => {
   expect(addressOf(moved, 'a')).toBe('sim:new');
 });
 
+it('says how to undo a move that leaves no majority', async () => {
+  const { sim, join } = setUp();
+  const a = await sim.found('a');
+  const b = await sim.joined('b', a);
+  b.host.crash('kill');
+  await sim.call(a, () => a.apply('only on a').error());
+  const moved = await sim.restart(b, 'sim:new');
+  await sim.run(1000);
+  await expect(join(moved, [a.address], { timeout: 1000 })).rejects.toThrow('at sim:b again');
+  await join(await sim.restart(moved, 'sim:b'), [a.address]);
+});
+
 it('identifies the joiner over a new connection', async () => {
   const { sim, join } = setUp();
   const { a, seeds } = await sim.three();
@@ -255,7 +289,8 @@ it.each(['admin', 'nothing'] as const)('names a leader that serves %s', async (s
   const a = await sim.found('a', { serves });
   const logger = new CapturingLogger();
   const [b, c] = [await sim.start('b'), await sim.start('c', { logger })];
-  const text = 'a at sim:a is a Go server, or has not called serveCluster()';
+  const maybe = serves === 'nothing' ? 'is a Go server, or ' : '';
+  const text = `a at sim:a ${maybe}has not called serveCluster()`;
   await expect(join(b, [a.address], { timeout: 1000 })).rejects.toThrow(text);
   await sim.call(a, () => a.raft.addVoter('b', b.address));
   // A member needs nothing from the leader.

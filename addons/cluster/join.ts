@@ -3,7 +3,7 @@
 import type { Future, LeaderInfo, ServerAddress, TimeoutOptions } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { assertArray, assertBoolean } from '../../internal/validators.ts';
-import { asError, hasCode, parseTimeout } from '../../raft/internal.ts';
+import { asError, parseTimeout } from '../../raft/internal.ts';
 import { admit, isJoined, listsJoiner } from './admit.ts';
 import { callOnce, identify, UnsupportedServerError } from './call-once.ts';
 import { keepTrying } from './keep-trying.ts';
@@ -22,6 +22,9 @@ export interface JoinOptions extends TimeoutOptions {
    * Lets a new server remove the member that is listed at its address, as after a lost disk. A
    * server that starts with a wrong data path then evicts its intact self. Default: false, which
    * waits, and logs the command that removes the member.
+   *
+   * A Go server cannot tell the two apart. If one has ever been a member, give the new server a new
+   * address instead. The leader can only check that none is a member now.
    */
   readonly replace?: boolean | undefined;
 }
@@ -47,19 +50,23 @@ async function askSeed(local: LocalServer, seed: ServerAddress, signal: AbortSig
   throw new Error(`${seed} belongs to another cluster`);
 }
 
+/** The others cannot reach a voter that has moved, so they may never elect a leader. */
+function moveHint({ raft, id, address }: LocalServer): string {
+  const listed = raft.status().members.find((member) => member.id === id);
+  if (listed === undefined || listed.address === address) return '';
+  return `. If the other voters are not a majority, start this server at ${listed.address} again`;
+}
+
 /** Never dials the stored configuration: in a copied directory, it leads to the original cluster. */
 async function askSeeds(local: LocalServer, seeds: ServerAddress[], signal: AbortSignal) {
   try {
     return await Promise.any(seeds.map((seed) => askSeed(local, seed, signal)));
   } catch (thrown) {
     const errors = assertArray('errors', Object(thrown).errors).map(asError);
-    const invalid = errors.find((error) => hasCode(error, 'ERR_INVALID_ADDRESS'));
     const isUnsupported = errors.some((error) => error instanceof UnsupportedServerError);
     const reasons = errors.map(({ message }) => message).join('; ');
-    const text = `found no leader: ${reasons || 'the seeds name no other server'}`;
-    throw (
-      invalid ?? new RaftError(isUnsupported ? 'ERR_UNSUPPORTED_PROTOCOL' : 'ERR_NO_LEADER', text)
-    );
+    const text = `found no leader: ${reasons || 'the seeds name no other server'}${moveHint(local)}`;
+    throw new RaftError(isUnsupported ? 'ERR_UNSUPPORTED_PROTOCOL' : 'ERR_NO_LEADER', text);
   }
 }
 

@@ -4,6 +4,8 @@ import { retry } from '../forwarding/retry.ts';
 import type { LocalServer } from './local-server.ts';
 
 const PAUSE_MS = 250;
+/** The pause after an obstacle. A Go server logs an error for every attempt. */
+const OBSTACLE_PAUSE_MS = 2000;
 const WARNING_INTERVAL_MS = 5000;
 /** No attempt can succeed after these. */
 const MISTAKES = [
@@ -32,15 +34,15 @@ interface Task {
 export function keepTrying({ clock, closing, logger }: LocalServer, task: Task): Future<void> {
   let warnAtMs = clock.monotonicMs() + WARNING_INTERVAL_MS;
   let hasWarned = false;
-  const mayRetry = (error: Error): boolean => {
+  const pauseAfter = (error: Error): number | null => {
     const code = codeOf(error);
-    if (MISTAKES.includes(code) || task.finalCodes.includes(code)) return false;
+    if (MISTAKES.includes(code) || task.finalCodes.includes(code)) return null;
     if (clock.monotonicMs() >= warnAtMs || (!hasWarned && OBSTACLES.includes(code))) {
       logger.warn({ reason: error.message }, task.waiting);
       warnAtMs = clock.monotonicMs() + WARNING_INTERVAL_MS;
       hasWarned = true;
     }
-    return true;
+    return OBSTACLES.includes(code) ? OBSTACLE_PAUSE_MS : PAUSE_MS;
   };
   let current = new AbortController();
   const attempt = (): Promise<void> => {
@@ -49,7 +51,7 @@ export function keepTrying({ clock, closing, logger }: LocalServer, task: Task):
     return task.attempt(own.signal).finally(() => own.abort());
   };
   const { timeout, failure } = task;
-  const done = retry({ clock, closing, timeout, failure, everyMs: PAUSE_MS, mayRetry }, attempt);
+  const done = retry({ clock, closing, timeout, failure, everyMs: pauseAfter }, attempt);
   const future = new SettableFuture<void>(clock);
   future.whenSettled(() => current.abort());
   done.then(

@@ -47,8 +47,8 @@ export class Reader {
       this.#calls -= 1;
     });
     const failure = 'the read was not confirmed';
-    const policy = { everyMs: RETRY_INTERVAL_MS, mayRetry: (error: Error) => !isFinal(error) };
-    retry({ clock, closing, timeout, failure, ...policy }, () => this.#attempt(timeout)).then(
+    const everyMs = (error: Error) => (isFinal(error) ? null : RETRY_INTERVAL_MS);
+    retry({ clock, closing, timeout, failure, everyMs }, () => this.#attempt(timeout)).then(
       (index) => future.succeed(index),
       (error: unknown) => future.fail(asError(error)),
     );

@@ -50,9 +50,8 @@ export async function withDeadline<T>(
 
 /** When to make another attempt. */
 interface RetryPolicy {
-  readonly everyMs: number;
-  /** Receives each failed attempt's error. If it returns false, the call rejects with that error. */
-  readonly mayRetry?: (error: Error) => boolean;
+  /** The pause. A function receives each error, and returns `null` to reject with it instead. */
+  readonly everyMs: number | ((error: Error) => number | null);
 }
 
 /**
@@ -72,8 +71,9 @@ export async function retry<T>(
     } catch (error) {
       last = asError(error);
       if (isSettled) return;
-      if (limit.mayRetry?.(last) === false) reject(last);
-      else pause = limit.clock.setTimer(limit.everyMs, () => void run(resolve, reject));
+      const pauseMs = typeof limit.everyMs === 'number' ? limit.everyMs : limit.everyMs(last);
+      if (pauseMs === null) reject(last);
+      else pause = limit.clock.setTimer(pauseMs, () => void run(resolve, reject));
     }
   };
   const succeeded = () => new Promise<T>((resolve, reject) => void run(resolve, reject));

@@ -1,12 +1,13 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { asError } from '../../raft/errors.ts';
+import { clusterSearch } from './cluster/search.ts';
 import { gossipSearch } from './gossip/search.ts';
 import { RaftSearch } from './raft/search.ts';
 import { diagnosisSearch, platformSearch, replicaSearch } from './replica/search.ts';
 import type { Search } from './search.ts';
 
-const USAGE = `usage: npm run sim -- [raft|replicas|platform|diagnosis|gossip] [options]
+const USAGE = `usage: npm run sim -- [raft|cluster|replicas|platform|diagnosis|gossip] [options]
   --seed N      first seed; default 1, or random with --minutes
   --count N     number of seeds; default 1
   --minutes N   run for N minutes instead of a fixed count
@@ -27,6 +28,7 @@ const NUMBERS = { seed: number, count: number, minutes: number, lines: number, .
 type Numbers = Readonly<Partial<Record<keyof typeof NUMBERS, number>>>;
 
 const OTHER_SEARCHES = new Map([
+  ['cluster', clusterSearch],
   ['replicas', replicaSearch],
   ['platform', platformSearch],
   ['diagnosis', diagnosisSearch],
