@@ -63,7 +63,10 @@ export class Writer {
     this.#service = service;
     this.#window = new SendWindow(limits);
     this.#timeouts = new WriteTimeouts(local.clock, (...expired) => this.#expire(...expired));
-    route.onLeader = () => this.#resume();
+    route.onLeader = () => {
+      this.#lastFailure = null;
+      this.#resume();
+    };
     onAbort(local.closing, () => {
       this.#pause?.cancel();
       this.#failWaiting(asError(local.closing.reason));

@@ -4,14 +4,14 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 
 /**
- * Maps a marker for each lazily loaded module to the only subpath allowed to load it on import. Our
+ * Maps a marker for each lazily loaded module to the only subpaths allowed to load it on import. Our
  * own modules are identified by the bundler's `#region` comments.
  */
-const ON_DEMAND: Readonly<Record<string, string>> = {
-  'node_modules/pino/': 'quorate/observer',
-  '#region addons/gossip/runner.ts': 'quorate/gossip',
-  '#region addons/admin/requests/admin-server.ts': 'quorate/admin',
-  '#region testing/sim/checker/': 'quorate/testing/sim',
+const ON_DEMAND: Readonly<Record<string, readonly string[]>> = {
+  'node_modules/pino/': ['quorate/observer'],
+  '#region addons/gossip/runner.ts': ['quorate/gossip'],
+  '#region addons/admin/requests/admin-server.ts': ['quorate/admin', 'quorate/cluster'],
+  '#region testing/sim/checker/': ['quorate/testing/sim'],
 };
 
 /** Runs a program in a new process, and parses what it prints. */
@@ -39,8 +39,8 @@ export function checkImport(folder: string, specifier: string): void {
   if (native !== undefined) throw new Error(`${specifier} eagerly loads ${native}`);
   const ours = urls.filter((url) => url.includes('/dist/bundle/'));
   const loaded = [...urls, ...ours.map((url) => readFileSync(fileURLToPath(url), 'utf8'))].join();
-  for (const [file, owner] of Object.entries(ON_DEMAND)) {
-    if (loaded.includes(file) === (specifier === owner)) continue;
-    throw new Error(`expected ${file} to be loaded by ${owner} and no other subpath`);
+  for (const [file, owners] of Object.entries(ON_DEMAND)) {
+    if (loaded.includes(file) === owners.includes(specifier)) continue;
+    throw new Error(`expected ${file} to be loaded by ${owners.join(', ')} and no other subpath`);
   }
 }
