@@ -1,14 +1,13 @@
-/** Sets up the `newWorkerFSM` examples of `docs/guides/worker-threads.md` for tests. */
+/** Sets up the examples of the worker thread guides for tests. */
 import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { cpSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
-import { readCodeBlocks } from './page-service.ts';
+import { ROOT } from '../root.ts';
 
-/** The second page has `bootstrap.js`. */
-const GUIDES = ['docs/guides/worker-threads.md', 'docs/guides/worker-snapshots.md'];
+const EXAMPLES = ['examples/worker-fsm', 'examples/worker-snapshots'];
 
 /** False before Node.js 22.13. */
 export const HAS_SQLITE = isBuiltin('node:sqlite');
@@ -17,10 +16,7 @@ export const HAS_SQLITE = isBuiltin('node:sqlite');
 export function guideProject(): string {
   const directory = userDirectory(['pino']);
   writeFileSync(join(directory, 'package.json'), JSON.stringify({ type: 'module' }));
-  for (const text of GUIDES.flatMap((guide) => readCodeBlocks(guide, 'js'))) {
-    const name = /^\/\/ ([\w-]+\.js)\n/.exec(text)?.[1];
-    if (name !== undefined) writeFileSync(join(directory, name), text);
-  }
+  for (const example of EXAMPLES) cpSync(join(ROOT, example), directory, { recursive: true });
   return directory;
 }
 

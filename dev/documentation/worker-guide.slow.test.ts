@@ -1,7 +1,8 @@
-/** Runs the watch and logging examples of `docs/guides/worker-threads.md`. */
+/** Runs the snapshot, watch and logging examples of the worker thread guides. */
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { readCodeBlocks } from './page-service.ts';
 import { guideProject, runNode } from './worker-guide-project.ts';
 
 const START_NODE = `
@@ -37,6 +38,22 @@ async function runScript(script: string): Promise<void> {
   await writeFile(join(cwd, 'test.js'), script);
   await runNode(cwd, ['test.js']);
 }
+
+it('prints the documented totals with a snapshot worker, and refuses a second bootstrap', async () => {
+  await runNode(cwd, ['bootstrap.js']);
+  expect(await runNode(cwd, ['main.js'])).toBe('5\n');
+  await expect(runNode(cwd, ['bootstrap.js'])).rejects.toThrow('only works on new clusters');
+  expect(await runNode(cwd, ['main.js'])).toBe('10\n');
+});
+
+it('quotes the snapshot example exactly', async () => {
+  const [block = ''] = readCodeBlocks('docs/guides/worker-snapshots.md', 'js');
+  for (const excerpt of block.trim().split('\n\n')) {
+    const [comment = '', ...lines] = excerpt.split('\n');
+    const source = await readFile(join(cwd, comment.replace('// ', '')), 'utf8');
+    expect(source.split('\n')).toEqual(expect.arrayContaining(lines));
+  }
+});
 
 it('wakes a waiter for a command, a restore and a change during its read', async () => {
   await runScript(`${START_NODE}

@@ -1,14 +1,14 @@
 /** Runs the example of `docs/guides/worker-snapshots.md` against the installed package. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
+import { mkdtemp, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { codeBlocks } from '../documentation/code-blocks.ts';
 
 const run = promisify(execFile);
 
-const GUIDE = 'docs/guides/worker-snapshots.md';
+const EXAMPLE = 'node_modules/quorate/examples/worker-snapshots';
 
 /** Generous, because it only guards against hangs. */
 const TIMEOUT_MS = 120_000;
@@ -55,21 +55,18 @@ const TYPESCRIPT_MODULE = `
   export default ({ gzipLevel }: Options) => createInventory(new Options(gzipLevel));
 `;
 
-function codeBlock(guide: string, fileName: string): string {
-  const block = codeBlocks(GUIDE, guide).find(({ text }) => text.startsWith(`// ${fileName}\n`));
-  assert.ok(block !== undefined, `the guide has no code block for ${fileName}`);
-  return block.text;
-}
-
 function replaceRequired(source: string, text: string, replacement: string): string {
   assert.ok(source.includes(text), `the guide's example does not contain ${text}`);
   return source.replace(text, replacement);
 }
 
-function exampleFiles(guide: string, language: Setup['language']): Record<string, string> {
-  const main = codeBlock(guide, 'main.js');
+function exampleFiles(
+  read: (name: string) => string,
+  language: Setup['language'],
+): Record<string, string> {
+  const main = read('main.js');
   const inventory = replaceRequired(
-    codeBlock(guide, 'inventory.js'),
+    read('inventory.js'),
     'snapshot() {',
     `snapshot() {
       if (process.getBuiltinModule('node:worker_threads').isMainThread) {
@@ -79,7 +76,7 @@ function exampleFiles(guide: string, language: Setup['language']): Record<string
   if (language === 'JavaScript') return { 'main.mjs': main, 'inventory.js': inventory };
   return {
     'main.mjs': replaceRequired(main, './inventory.js', './inventory-loader.mjs'),
-    'inventory-loader.mjs': codeBlock(guide, 'inventory-loader.mjs'),
+    'inventory-loader.mjs': read('inventory-loader.mjs'),
     'inventory.ts': TYPESCRIPT_MODULE,
     'base.ts': inventory,
   };
@@ -87,11 +84,10 @@ function exampleFiles(guide: string, language: Setup['language']): Record<string
 
 /** Runs the example twice, so that the second snapshot is built on top of the first. */
 export async function checkWorkerGuide(consumerFolder: string, setup: Setup): Promise<void> {
-  const guidePath = join(consumerFolder, 'node_modules/quorate', GUIDE);
-  const guide = await readFile(guidePath, 'utf8');
+  const read = (name: string) => readFileSync(join(consumerFolder, EXAMPLE, name), 'utf8');
   const files = {
-    ...exampleFiles(guide, setup.language),
-    'bootstrap.mjs': codeBlock(guide, 'bootstrap.js'),
+    ...exampleFiles(read, setup.language),
+    'bootstrap.mjs': read('bootstrap.js'),
     'package.json': JSON.stringify({ type: setup.packageType }),
     'vitest.config.mjs': 'export default {};',
     'main.test.mjs': "it('runs the example', () => import('./main.mjs'));",
