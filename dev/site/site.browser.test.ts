@@ -235,12 +235,16 @@ it.each(['index', 'docs/reference/errors', RAFT])('shows the version on %s', asy
   expect(await select(path, 'header .title')).toEqual([`quorate - v${version}`]);
 });
 
-it.each([
-  [CONFIG, '.tsd-member-group h2', '.tsd-member > h3'],
-  ['docs/reference/configuration', '.col-content h3', '.col-content h4'],
-])('lists the common options first on %s', async (path, subjects, options) => {
-  expect(await select(path, subjects)).toHaveProperty('0', 'Common options');
-  expect(await select(path, options)).toHaveProperty('0', 'localID');
+it('lists the common options first on the page of Config', async () => {
+  expect(await select(CONFIG, '.tsd-member-group h2')).toHaveProperty('0', 'Common options');
+  expect(await select(CONFIG, '.tsd-member > h3')).toHaveProperty('0', 'localID');
+});
+
+it('links the index to the option types and to the generated pages', async () => {
+  const pages = [CONFIG, 'docs/migration/api-parity', 'docs/reference/benchmark-results'];
+  expect(await select('docs/index', '.col-content a', 'href')).toEqual(
+    expect.arrayContaining(pages.map((path) => `${siteURL}/${path}.html`)),
+  );
 });
 
 it('starts the declaration of Config with the common options', async () => {
@@ -280,21 +284,23 @@ async function openGuide(guide: string, width: number): Promise<void> {
   await page.waitForSelector('table', { visible: true });
 }
 
-it.each(['reference/errors', 'reference/benchmarks', 'migration/differences-from-go'])(
-  'fits the tables of %s on a phone, with labeled cells',
-  async (guide) => {
-    await openGuide(guide, 375);
-    // Unlike Chromium, Firefox does not substitute attr() in a computed style.
-    const tables = await page.evaluate(`[...document.querySelectorAll('table')].map((table) => ({
+it.each([
+  'reference/errors',
+  'reference/benchmarks',
+  'reference/benchmark-results',
+  'migration/differences-from-go',
+])('fits the tables of %s on a phone, with labeled cells', async (guide) => {
+  await openGuide(guide, 375);
+  // Unlike Chromium, Firefox does not substitute attr() in a computed style.
+  const tables = await page.evaluate(`[...document.querySelectorAll('table')].map((table) => ({
       scrolls: table.scrollWidth > table.clientWidth,
       heading: table.querySelector('th + th').textContent,
       label: getComputedStyle(table.querySelector('td + td'), '::before').content
         .replace('attr(data-label)', table.querySelector('td + td').dataset.label),
     })).map(({ scrolls, heading, label }) => !scrolls && label.includes(heading))`);
-    expect(tables).toContain(true);
-    expect(tables).not.toContain(false);
-  },
-);
+  expect(tables).toContain(true);
+  expect(tables).not.toContain(false);
+});
 
 it.each(['migration/porting-from-go', 'migration/api-parity'])(
   'fits the tables of %s on a laptop',
