@@ -1,35 +1,32 @@
+import { Readable } from 'node:stream';
 import Fastify from 'fastify';
 import { newRaft } from 'quorate';
+import { serveCluster } from 'quorate/cluster';
 import { newLogger } from 'quorate/observer';
 import { newInmemSnapshotStore } from 'quorate/snapshot';
 import { newInmemStore } from 'quorate/store';
 import { inmemConfig } from 'quorate/testing';
-import { newInmemTransport } from 'quorate/transport';
+import { newTCPTransport } from 'quorate/transport';
 import { expect, it, onTestFinished } from 'vitest';
 import { needs } from '../../dev/fixtures/needs.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { createApp } from './app.ts';
-import { KeyValueFSM } from './fsm.ts';
+import { encodeCommand, KeyValueFSM } from './fsm.ts';
 import { bindAddress, httpListenOptions } from './options.ts';
-import type { Service } from './service.ts';
+import { findSeeds } from './peers.ts';
+import { statusOf } from './service.ts';
 
 const TOKEN = 'secret';
 
 /** Starts an empty server. */
 async function startServer(httpAddress: string, peers: string[], adminToken = TOKEN) {
   const [fsm, store, logger] = [new KeyValueFSM(), newInmemStore(), newLogger({ level: 'OFF' })];
-  const [raftAddress, transport] = newInmemTransport('');
+  const transport = await newTCPTransport('127.0.0.1:0', null, 3, 10_000, logger);
+  const raftAddress = transport.localAddr();
   const config = { ...inmemConfig(), localID: httpAddress, logger };
   const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);
-  const service: Service = {
-    raft,
-    fsm,
-    logger,
-    self: { id: config.localID, httpAddress },
-    raftAddress,
-    peerSockets: new Set(),
-    isStopping: false,
-  };
+  const self = { id: config.localID, httpAddress };
+  const service = { raft, cluster: serveCluster(raft), fsm, self };
   const app = createApp(service, { adminToken, allowedHosts: ['kv'], peers }, () => false);
   onTestFinished(() => app.close().then(() => raft.shutdown()));
   const { hostname, port } = new URL(`http://${httpAddress}`);
@@ -37,6 +34,8 @@ async function startServer(httpAddress: string, peers: string[], adminToken = TO
   return {
     app,
     raft,
+    raftAddress,
+    service,
     bootstrap: () =>
       raft.bootstrapCluster({ servers: [{ id: config.localID, address: raftAddress }] }),
     init: async (headers: Record<string, string> = { authorization: `Bearer ${adminToken}` }) => {
@@ -47,10 +46,7 @@ async function startServer(httpAddress: string, peers: string[], adminToken = TO
   };
 }
 
-async function twoAddresses(): Promise<[string, string]> {
-  const [one, other] = [await freeAddress(), await freeAddress()];
-  return one < other ? [one, other] : [other, one];
-}
+const twoAddresses = async () => [await freeAddress(), await freeAddress()] as const;
 
 it.each([
   ['no token', TOKEN, {}],
@@ -66,9 +62,9 @@ it('creates one cluster if every server is asked at once, and no more afterward'
   const [a, b] = await twoAddresses();
   const [first, second] = [await startServer(a, [b]), await startServer(b, [a])];
   const replies = await Promise.all([first.init(), second.init()]);
-  expect(replies).toEqual([expect.stringMatching(/^200 /), expect.stringContaining(`only ${a}`)]);
-  expect(second.raft.lastIndex()).toBe(0);
-  expect(await first.init()).toMatch(/^409 /);
+  expect(replies.map((reply) => reply.slice(0, 3)).sort()).toEqual(['200', '409']);
+  expect([first, second].filter(({ raft }) => raft.lastIndex() === 0)).toHaveLength(1);
+  for (const { init } of [first, second]) expect(await init()).toMatch(/^409 /);
 });
 
 it('refuses to create the cluster while another server is down or has data', async () => {
@@ -78,6 +74,24 @@ it('refuses to create the cluster while another server is down or has data', asy
   await (await startServer(b, [a])).bootstrap();
   expect(await init()).toMatch(/^409 .*already belongs to a cluster/);
   expect(raft.lastIndex()).toBe(0);
+});
+
+it('finds the Raft addresses of the peers that respond, or says why none does', async () => {
+  const [up, down] = await twoAddresses();
+  const { raftAddress } = await startServer(up, []);
+  expect(await findSeeds([down, up])).toEqual([raftAddress]);
+  await expect(findSeeds([down])).rejects.toThrow(`${down}: connect ECONNREFUSED`);
+});
+
+it("ignores the leader's address in state that was copied from another cluster", async () => {
+  const { raft, service, init } = await startServer(await freeAddress(), []);
+  await init();
+  await service.cluster.readIndex(0);
+  for (const clusterID of ['original', raft.clusterID()]) {
+    const leader = { ...service.self, clusterID };
+    await service.fsm.restore(Readable.from([encodeCommand({ type: 'leader', leader })]));
+    expect(statusOf(service).leader).toEqual(clusterID === 'original' ? null : leader);
+  }
 });
 
 it('accepts only the host names that it is given', async () => {

@@ -1,11 +1,12 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Entry, NAMES, type Name, retry, Servers } from '../demo/servers.ts';
-import type { Status } from './membership.ts';
+import type { Status } from './service.ts';
 
 /** Runs the service as three processes, for the demo and the tests. */
 export class RaftServers extends Servers {
   readonly #program: URL;
+  readonly #moved = new Map<Name, string>();
 
   constructor(port: number, directory: string, program: URL) {
     super(port, directory);
@@ -38,6 +39,15 @@ export class RaftServers extends Servers {
     await Promise.all([this.launch('node2'), this.launch('node3')]);
     await this.init('node1');
     await this.start('node1');
+  }
+
+  /** Gives a server another Raft address, from its next start. */
+  move(name: Name, address: string): void {
+    this.#moved.set(name, address);
+  }
+
+  override address(name: Name): string {
+    return this.#moved.get(name) ?? super.address(name);
   }
 
   /** Kills a server and deletes its data. */
@@ -73,7 +83,7 @@ export class RaftServers extends Servers {
     return new URL(this.url(name)).host;
   }
 
-  /** A server has the same command line on every start. */
+  /** A server has the same command line on every start, unless it has moved. */
   #flags(name: Name): string[] {
     return [
       `--name=${name}`,

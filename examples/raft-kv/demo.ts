@@ -33,7 +33,7 @@ async function formCluster(servers: RaftServers): Promise<void> {
   show('bootstrapCluster()', 'node1 created the cluster');
   for (const name of ['node2', 'node3'] as const) {
     await servers.ready(name);
-    show('addVoter()', `${name} joined`);
+    show('cluster.join()', `${name} joined`);
   }
 }
 
@@ -45,7 +45,7 @@ async function killLeader(servers: RaftServers, load: Load): Promise<Name> {
   const killedMs = performance.now();
   show('kill -9', `killed the leader, ${victim}, after ${formatNumber(load.written)} records`);
   const next = await servers.leader(otherThan(victim));
-  show('leaderCh(), barrier()', `${next} took over after ${secondsSince(killedMs)} s`);
+  show('leaderWithID()', `${next} took over after ${secondsSince(killedMs)} s`);
   return victim;
 }
 
@@ -65,7 +65,7 @@ async function replaceDisk(servers: RaftServers, name: Name): Promise<void> {
   show('removeServer()', `the leader removed ${name}'s old ID`);
   assert.match(servers.log(name), /Installed remote snapshot/);
   show('FSM.restore()', `${name} installed the leader's snapshot`);
-  show('addVoter()', `${name} is a voter again`);
+  show('cluster.join()', `${name} is a voter again`);
 }
 
 async function transferLeadership(servers: RaftServers): Promise<void> {
@@ -81,10 +81,13 @@ async function steps(servers: RaftServers): Promise<void> {
   const records = readCities().map(([key, city]): Entry => [key, JSON.stringify(city)]);
   await forming;
 
-  show('apply()', `writing ${formatNumber(records.length)} world cities through all servers`);
+  show(
+    'cluster.apply()',
+    `writing ${formatNumber(records.length)} world cities through all servers`,
+  );
   const load = new Load(servers, records, BATCH_SIZE);
   const [summary, victim] = await Promise.all([writeAll(load), killLeader(servers, load)]);
-  show('apply()', summary);
+  show('cluster.apply()', summary);
 
   // Compact both logs, so that whichever server leads must send its snapshot.
   const survivors = NAMES.filter((name) => name !== victim);
@@ -93,7 +96,7 @@ async function steps(servers: RaftServers): Promise<void> {
   await transferLeadership(servers);
 
   const results = await Promise.all(NAMES.map((name) => verifyRecords(servers, name, records)));
-  for (const result of results) show('readIndex()', result);
+  for (const result of results) show('cluster.readIndex()', result);
   printLine('PASS: the leader was killed, its disk was replaced, and no records were lost.');
 }
 

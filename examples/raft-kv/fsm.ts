@@ -15,13 +15,10 @@ const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 /** Sets a key, or deletes it if the value is `null`. */
 export type Change = readonly [key: string, value: string | null];
 
-/** Where a server accepts HTTP requests. Raft itself knows only Raft addresses. */
-export interface Contact {
+/** Where the leader accepts HTTP requests. Raft itself knows only Raft addresses. */
+interface Leader {
   readonly id: string;
   readonly httpAddress: string;
-}
-
-export interface Leader extends Contact {
   readonly clusterID: string;
 }
 

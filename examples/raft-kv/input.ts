@@ -1,12 +1,21 @@
 /** Validates input before it can enter the log, where a bad command would stop every server. */
 import { setImmediate } from 'node:timers/promises';
 import type { FastifyRequest } from 'fastify';
-import { HTTPError } from './http.ts';
 
 const MAX_KEY_LENGTH = 1024;
 const LARGE_BODY_BYTES = 16_384;
 const ADDRESS = /^[\w.:[\]-]+:[1-9]\d*$/;
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** An error that Fastify sends with the given status code. */
+export class HTTPError extends Error {
+  readonly statusCode: number;
+
+  constructor(statusCode: number, message: string) {
+    super(message);
+    this.statusCode = statusCode;
+  }
+}
 
 /** Returns true for a `host:port` that another server could connect to. */
 export function isAddress(value: string): boolean {
@@ -22,13 +31,6 @@ const change = { type: 'array', items: [key, value], minItems: 2, maxItems: 2 };
 
 export const keySchema = { params: { type: 'object', properties: { '*': key } } };
 export const changesSchema = { body: { type: 'array', items: change, minItems: 1 } };
-export const contactSchema = {
-  body: {
-    type: 'object',
-    properties: { id: text, httpAddress: { type: 'string', pattern: ADDRESS.source } },
-    required: ['id', 'httpAddress'],
-  },
-};
 
 let lastTurn = Promise.resolve();
 

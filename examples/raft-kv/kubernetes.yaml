@@ -74,6 +74,7 @@ spec:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NS, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: PEERS, value: kv-peers.$(NS).svc.cluster.local }
+            # Without TLS, a server needs this to join.
             - name: QUORATE_ADMIN_TOKEN
               valueFrom: { secretKeyRef: { name: kv-admin, key: token } }
           command: [node, raft-kv/server.ts]

@@ -1,9 +1,10 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
@@ -12,10 +13,9 @@ import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 
 import { TestCA } from '../../dev/fixtures/certificates.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { ROOT } from '../../dev/root.ts';
-import { requestSnapshot } from '../demo/run.ts';
+import { requestSnapshot, runCLI } from '../demo/run.ts';
 import { findPorts, NAMES, type Name, retry } from '../demo/servers.ts';
 import { RaftServers } from './demo-servers.ts';
-import { callPeer, IDLE_TIMEOUT_MS } from './http.ts';
 
 const SERVER = new URL('../../dist/examples/raft-kv/server.js', import.meta.url);
 const directory = mkdtempSync(join(tmpdir(), 'quorate-raft-kv-'));
@@ -64,22 +64,9 @@ it.each([
   expect((await sendUntilDecided('node2', 'GET', path)).status).toBe(404);
 });
 
-it('rejects bad input, even on the route for forwarded writes', async () => {
-  const { id } = await servers.status('node1');
-  for (const path of ['/kv', `/leader/apply?id=${id}`, '/join']) {
-    for (const body of [
-      '',
-      '{',
-      'null',
-      '[]',
-      '[1]',
-      '[["a",1]]',
-      '[["","a"]]',
-      '[["\\ud800",""]]',
-    ]) {
-      expect((await send('node1', 'POST', path, body)).status, `${path} ${body}`).toBe(400);
-    }
-  }
+it('rejects bad input', async () => {
+  const bodies = ['', '{', 'null', '[]', '[1]', '[["a",1]]', '[["","a"]]', '[["\\ud800",""]]'];
+  for (const body of bodies) expect((await send('node1', 'POST', '/kv', body)).status).toBe(400);
   expect((await send('node1', 'PUT', '/kv/', 'a')).status).toBe(400);
   expect((await send('node1', 'PUT', '/kv/a', Uint8Array.of(0xff))).status).toBe(400);
 });
@@ -99,33 +86,25 @@ it.each(['127.0.0.1:8001', 'localhost:8001'])(
   },
 );
 
-it.each(['id', 'cluster'])('rejects a forwarded write that names another %s', async (field) => {
+it('finishes the writes in progress before it exits on SIGTERM', async () => {
   const leader = await servers.leader('node1');
-  const { id, clusterID } = await servers.status(leader);
-  const query = new URLSearchParams({ id, cluster: clusterID, [field]: 'other' });
-  expect((await send(leader, 'POST', `/leader/apply?${query}`, '[["a",null]]')).status).toBe(503);
-});
-
-it('keeps answering a peer that still forwards writes after SIGTERM', async () => {
-  const leader = await servers.leader('node1');
-  const { id, clusterID } = await servers.status(leader);
-  const path = `/leader/apply?id=${id}&cluster=${clusterID}`;
-  const { signal } = new AbortController();
-  const forward = () =>
-    callPeer(servers.httpAddress(leader), path, [['a', null]], signal).catch(String);
-  const startMs = performance.now();
-  await forward();
+  const body = Readable.from(
+    (async function* () {
+      yield 'sent before, ';
+      // The server closes its port first.
+      while (await servers.status(leader).catch(() => false)) await sleep(10);
+      yield 'and after';
+    })(),
+  );
+  const headers = { expect: '100-continue' };
+  const outgoing = request(`${servers.url(leader)}/kv/stop`, { method: 'PUT', headers });
+  await once(outgoing, 'continue');
   const exited = servers.kill(leader, 'SIGTERM');
-  onTestFinished(() => exited.then(() => servers.start(leader)));
-  while (typeof (await forward()) !== 'string') await sleep(10);
-  for (let i = 0; i < 5; i++) {
-    await sleep(100);
-    const reply = await forward();
-    // On a slow machine, our connection may have expired, which allows the server to exit.
-    if (performance.now() - startMs >= IDLE_TIMEOUT_MS) break;
-    expect(reply).toMatch(/shutting down|not the leader|transfer in progress/);
-  }
-  expect(await exited).toBe(0);
+  const [response] = await once(body.pipe(outgoing), 'response');
+  expect([response.resume().statusCode, await exited]).toEqual([200, 0]);
+  await servers.start(leader);
+  expect((await sendUntilDecided(leader, 'GET', '/kv/stop')).text).toBe('sent before, and after');
+  await sendUntilDecided(leader, 'DELETE', '/kv/stop');
 });
 
 /** Writes the files that the TLS guide's recipe reads. */
@@ -184,43 +163,27 @@ it("advertises the host name with the TLS guide's recipe", async () => {
   expect(String(stdout)).toBe(`localhost:${port}\n`);
 });
 
-it.each([
-  ['is not joiner', { id: 'successor', clusterID: '', lastIndex: 0 }],
-  ['belongs to another cluster', { id: 'joiner', clusterID: 'other', lastIndex: 2 }],
-  ['has data of unknown origin', { id: 'joiner', clusterID: '', lastIndex: 1 }],
-  [
-    `is a member at ${servers.address('node1')}, but advertises 127.0.0.1:`,
-    { id: 'node1', clusterID: '', lastIndex: 0 },
-  ],
-])('evicts no member for a server that %s', async (reason, status) => {
-  const httpAddress = await freeAddress();
-  const id = status.id === 'node1' ? (await servers.status('node1')).id : status.id;
-  let raftAddress = '';
-  const joiner = createServer((_request, response) => {
-    response.end(JSON.stringify({ ...status, id, raftAddress }));
-  });
-  onTestFinished(() => void joiner.close());
-  const { hostname, port } = new URL(`http://${httpAddress}`);
-  await once(joiner.listen(Number(port), hostname), 'listening');
-  await retry(async () => {
-    raftAddress = servers.address((await servers.leader('node1')) === 'node2' ? 'node3' : 'node2');
-    const body = JSON.stringify({ id: id === 'successor' ? 'joiner' : id, httpAddress });
-    expect((await send('node2', 'POST', '/join', body)).text).toContain(reason);
+it('keeps its ID when it restarts at another Raft address', async () => {
+  const { id } = await servers.status('node3');
+  await servers.kill('node3');
+  servers.move('node3', await freeAddress());
+  await servers.start('node3');
+  expect(await servers.status('node3')).toMatchObject({
+    id,
+    raftAddress: servers.address('node3'),
   });
   expect(allLogs()).not.toContain('RemoveServer');
 });
 
-it('refuses a joiner with unknown data even if its Raft port is unreachable', async () => {
-  const [httpAddress, raftAddress] = [await freeAddress(), await freeAddress()];
-  const status = JSON.stringify({ id: 'joiner', clusterID: '', lastIndex: 1, raftAddress });
-  const joiner = createServer((_request, response) => response.end(status));
-  onTestFinished(() => void joiner.close());
-  const { hostname, port } = new URL(`http://${httpAddress}`);
-  await once(joiner.listen(Number(port), hostname), 'listening');
-  await retry(async () => {
-    const body = JSON.stringify({ id: 'joiner', httpAddress });
-    expect((await send('node2', 'POST', '/join', body)).text).toContain('unknown origin');
-  });
+it('exits if it restarts after its removal, and joins again once it is empty', async () => {
+  const { id } = await servers.status('node2');
+  await servers.kill('node2');
+  await servers.leader('node1');
+  await retry(() => runCLI('members', 'remove', servers.address('node1'), id));
+  await expect(servers.start('node2')).rejects.toThrow('was removed from this cluster');
+  expect(await servers.exited('node2')).toBe(1);
+  await servers.loseDisk('node2');
+  await servers.start('node2');
 });
 
 it('refuses to repeat init on a lost disk, and rejoins from a snapshot under a new ID', async () => {

@@ -1,83 +1,29 @@
-/** Writes and linearizable reads on any server. */
-import type { Socket } from 'node:net';
+/** Writes and linearizable reads on any server, and the server's status. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Logger, RaftNode } from 'quorate';
-import { type Change, type Contact, encodeWrite, type KeyValueFSM } from './fsm.ts';
-import { callPeer, HTTPError, NOT_APPLIED, OUTCOME_UNKNOWN } from './http.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { type RaftNode, RaftState } from 'quorate';
+import type { ClusterMember } from 'quorate/cluster';
+import { type Change, encodeCommand, encodeWrite, type KeyValueFSM } from './fsm.ts';
+import { HTTPError } from './input.ts';
 
 export const REQUEST_TIMEOUT_MS = 5000;
-const RETRY_INTERVAL_MS = 50;
-/** Leaves a read enough time to try the next leader if this one is frozen. */
-const READ_INDEX_TIMEOUT_MS = 1000;
+const PUBLISH_INTERVAL_MS = 250;
+/** The request had no effect and never will, so it is safe to retry. */
+export const NOT_APPLIED = 503;
+/** The write may have been applied, or may be applied later. A retry could apply it twice. */
+const OUTCOME_UNKNOWN = 504;
 
 /** The parts of one running server. */
 export interface Service {
   readonly raft: RaftNode;
+  readonly cluster: ClusterMember;
   readonly fsm: KeyValueFSM;
-  readonly logger: Logger;
-  readonly self: Contact;
-  readonly raftAddress: string;
-  /** The open connections on which this server has received forwarded requests. */
-  readonly peerSockets: Set<Socket>;
-  isStopping: boolean;
+  readonly self: { readonly id: string; readonly httpAddress: string };
 }
 
-/** The leader's reply to every forwarded request includes a log index. */
-export interface IndexReply {
-  readonly index: number;
-}
-
-/** Returns the current leader, or null if there is none or it has not published its address yet. */
-export function currentLeader({ raft, fsm }: Service): Contact | null {
-  const published = fsm.leader();
-  // A copied disk or a restored backup contains the address of the original cluster's leader.
-  if (published?.clusterID !== raft.clusterID()) return null;
-  return published.id === raft.leaderWithID().id ? published : null;
-}
-
-/** Sends a request to one of the leader's `/leader` routes, which never forward it again. */
-export async function forward<Reply extends IndexReply>(
-  service: Service,
-  operation: 'apply' | 'read-index' | 'join',
-  body: object,
-  signal: AbortSignal,
-): Promise<Reply> {
-  const leader = currentLeader(service);
-  if (leader === null) throw new HTTPError(NOT_APPLIED, 'no leader is known');
-  // The IDs let another server that has taken over the address reject the request.
-  const query = new URLSearchParams({ id: leader.id, cluster: service.raft.clusterID() });
-  const path = `/leader/${operation}?${query}`;
-  const reply = await callPeer<Reply | null>(leader.httpAddress, path, body, signal);
-  if (typeof reply?.index === 'number') return reply;
-  throw new HTTPError(OUTCOME_UNKNOWN, `${leader.httpAddress} sent an invalid reply`);
-}
-
-function isLeader({ raft, self }: Service): boolean {
-  return raft.leaderWithID().id === self.id;
-}
-
-/** Repeats an attempt until the request times out, but only while it certainly had no effect. */
-async function retryIfNotApplied<T>(attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
-  for (;;) {
-    try {
-      return await attempt(signal);
-    } catch (error) {
-      if (!(error instanceof HTTPError) || error.statusCode !== NOT_APPLIED) throw error;
-      await sleep(RETRY_INTERVAL_MS);
-      if (signal.aborted) throw error;
-    }
-  }
-}
-
-/** Commits a write. Fails with `NOT_APPLIED` if this server is not the leader. */
-export async function applyAsLeader(
-  { raft, isStopping }: Service,
-  changes: readonly Change[],
-  signal: AbortSignal,
-): Promise<IndexReply> {
-  if (isStopping) throw new HTTPError(NOT_APPLIED, 'the leader is shutting down');
-  const future = raft.apply(encodeWrite(changes), { signal });
+/** Commits a write through the leader, at most once. */
+export async function write({ cluster }: Service, changes: readonly Change[]) {
+  const future = cluster.apply(encodeWrite(changes), REQUEST_TIMEOUT_MS);
   const error = await future.error();
   if (error === null) return { index: future.index() };
   if (error.code === 'ERR_COMMAND_TOO_LARGE') throw new HTTPError(413, error.message);
@@ -86,33 +32,31 @@ export async function applyAsLeader(
   throw new HTTPError(status, error.message);
 }
 
-/** Commits a write through the leader, at most once. */
-export function write(service: Service, changes: readonly Change[]): Promise<IndexReply> {
-  return retryIfNotApplied((signal) =>
-    isLeader(service)
-      ? applyAsLeader(service, changes, signal)
-      : forward(service, 'apply', changes, signal),
-  );
-}
-
-/** Reports the failure of an operation that is always safe to repeat, such as a read. */
-export function throwRetryable(error: Error): never {
-  throw new HTTPError(NOT_APPLIED, error.message);
-}
-
-/** Waits until the local FSM has every write that was acknowledged before this call. */
-export async function catchUp(service: Service, signal: AbortSignal): Promise<void> {
-  if (isLeader(service)) {
-    await service.raft.readIndex({ signal });
-  } else {
-    const attempt = AbortSignal.timeout(READ_INDEX_TIMEOUT_MS);
-    const { index } = await forward(service, 'read-index', {}, attempt);
-    await service.raft.waitForApplied(index, { signal });
-  }
-}
-
 /** Performs a linearizable read of the local FSM. */
-export async function read<T>(service: Service, query: (fsm: KeyValueFSM) => T): Promise<T> {
-  await retryIfNotApplied((signal) => catchUp(service, signal).catch(throwRetryable));
-  return query(service.fsm);
+export async function read<T>({ cluster, fsm }: Service, query: (fsm: KeyValueFSM) => T) {
+  const error = await cluster.readIndex(REQUEST_TIMEOUT_MS).error();
+  if (error !== null) throw new HTTPError(NOT_APPLIED, error.message);
+  return query(fsm);
+}
+
+/** The reply to `GET /status`. `clusterID` is empty until the server learns it from a leader. */
+export type Status = ReturnType<typeof statusOf>;
+
+export function statusOf({ raft, fsm }: Service) {
+  const { id, address: raftAddress, clusterID, lastIndex } = raft.status();
+  const leader = fsm.leader();
+  // A copied disk or a restored backup contains the address of the original cluster's leader.
+  const isCurrent = leader?.clusterID === clusterID && leader.id === raft.leaderWithID().id;
+  return { id, raftAddress, clusterID, lastIndex, leader: isCurrent ? leader : null };
+}
+
+/** Keeps the leader's HTTP address in the FSM until the node stops. Only `GET /status` needs it. */
+export async function publishLeader({ raft, fsm, self }: Service): Promise<void> {
+  while (raft.state() !== RaftState.Shutdown) {
+    const leader = { ...self, clusterID: raft.clusterID() };
+    if (raft.state() === RaftState.Leader && !isDeepStrictEqual(fsm.leader(), leader)) {
+      await raft.apply(encodeCommand({ type: 'leader', leader })).error();
+    }
+    await sleep(PUBLISH_INTERVAL_MS);
+  }
 }
