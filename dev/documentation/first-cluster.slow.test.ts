@@ -1,9 +1,8 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readText } from '../lint/source-tree.ts';
 import { INTERRUPT_WHEN_LISTENING } from '../processes/cluster/interrupt.ts';
@@ -11,30 +10,34 @@ import { freeAddress } from '../processes/cluster/ports.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { codeBlocks } from './code-blocks.ts';
 import { extractExamples, transpileExample } from './programs.ts';
+import { quorate } from './runbook-operator.ts';
 import { consoleLines, remapPortsAndPaths } from './terminals.ts';
 
 const PAGE = 'docs/getting-started/raft-api.md';
-const page = readText(PAGE);
 const SERVER_ID = /\b[abc]-[0-9a-f]{8}\b/;
 
 /** A terminal running one of the tutorial's servers. */
 interface Terminal {
   readonly child: ChildProcess;
+  /** Resolves when the server prints that it has joined. */
+  readonly joined: Promise<void>;
   /** Returns the next line of output. */
   next(): Promise<string>;
 }
 
 let directory = '';
+/** The page, with free ports. */
+let page = '';
 const terminals = new Map<string, Terminal>();
 /** Maps each server ID on the page to the random ID that a server printed in its place. */
 const actualIDs = new Map<string, string>();
 
 beforeEach(async () => {
   directory = userDirectory();
-  const [server, bootstrap] = extractExamples(codeBlocks(PAGE, page));
-  if (server === undefined || bootstrap === undefined) throw new Error('expected two programs');
+  [page = ''] = await remapPortsAndPaths([readText(PAGE)], directory);
+  const [server] = extractExamples(codeBlocks(PAGE, page));
+  if (server === undefined) throw new Error('expected a program');
   await writeFile(join(directory, 'server.mjs'), transpileExample(server));
-  await writeFile(join(directory, 'bootstrap.mjs'), transpileExample(bootstrap));
 });
 
 afterEach(async () => {
@@ -46,9 +49,13 @@ afterEach(async () => {
 function start(name: string, args: readonly string[]): Promise<string> {
   const child = spawn(process.execPath, args, { cwd: directory });
   child.stderr.resume();
-  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const output = createInterface({ input: child.stdout });
+  const joined = new Promise<void>((resolve) => {
+    output.on('line', (line) => line.endsWith('has joined') && resolve());
+  });
+  const lines = output[Symbol.asyncIterator]();
   const next = async () => (await lines.next()).value ?? `${name} exited`;
-  terminals.set(name, { child, next });
+  terminals.set(name, { child, joined, next });
   return next();
 }
 
@@ -61,28 +68,24 @@ async function stop(name: string, signal: NodeJS.Signals): Promise<number | stri
   return child.exitCode ?? child.signalCode;
 }
 
-/** Enters a line, following leader redirects and retrying during elections as a user would. */
+/** Enters a line, and repeats it while a busy machine keeps it from having any effect. */
 async function type(name: string, text: string): Promise<string> {
   const terminal = terminals.get(name);
   if (terminal === undefined) throw new Error(`no server is running in terminal ${name}`);
   terminal.child.stdin?.write(`${text}\n`);
   let reply = await terminal.next();
-  while (/^\S+ is (the leader|no longer)/.test(reply)) reply = await terminal.next();
-  const leader = /^ask the leader: ([^-]*)/.exec(reply)?.[1];
-  if (leader === undefined) return reply;
-  await new Promise((resolve) => setTimeout(resolve, 100));
-  return await type(terminals.has(leader) ? leader : name, text);
+  while (/^\S+ (is the leader|is no longer|has joined)/.test(reply)) reply = await terminal.next();
+  return /was not applied|was not confirmed/.test(reply) ? await type(name, text) : reply;
 }
 
-/** Runs a shell command (`a$ ...`) or enters a request (`a> ...`), and returns its output. */
-async function enter(line: string): Promise<string> {
+/** Starts a server (`a$ ...`) or enters a request (`a> ...`), and returns its output. */
+function enter(line: string): Promise<string> {
   const [, name = '', prompt, text = ''] = /^(\w)([$>]) (.*)$/.exec(line) ?? [];
-  if (prompt === '>') return await type(name, text);
-  const args = text.replace(/^npx tsx (\w+)\.mts/, '$1.mjs').split(' ');
-  if (args[0] === 'server.mjs') return await start(name, args);
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: directory });
-  return stdout.trim();
+  if (prompt === '>') return type(name, text);
+  return start(name, text.replace(/^npx tsx (\w+)\.mts/, '$1.mjs').split(' '));
 }
+
+const allJoined = () => Promise.all([...terminals.values()].map(({ joined }) => joined));
 
 const withActualID = (line: string) => line.replace(SERVER_ID, (id) => actualIDs.get(id) ?? id);
 
@@ -103,20 +106,23 @@ async function follow(transcript: readonly string[]): Promise<void> {
 }
 
 it('runs the Raft API tutorial, including a leader failover and a lost disk', async () => {
-  const [remapped = ''] = await remapPortsAndPaths([page], directory);
-  const sections = remapped.split(/^## (?:Stop the leader|Replace a node that lost its data)$/m);
-  const [setup = [], failover = [], lostDisk = []] = sections.map(consoleLines);
-  const [bootstrapCommand = ''] = setup;
+  const sections = page.split(/^## (?:Write and read|Stop the leader|Replace a node that.*)$/m);
+  const [setup = [], writes = [], failover = [], lostDisk = []] = sections.map(consoleLines);
   await follow(setup);
+  await allJoined();
+  await follow(writes);
 
   expect(await stop('a', 'SIGINT')).toBe(0);
-  await expect(enter(bootstrapCommand)).rejects.toThrow('bootstrap only works on new clusters');
   await follow(failover);
+  await allJoined();
 
-  // If the node created a second cluster on its empty disk, the leader would refuse to add it.
   expect(await stop('a', 'SIGINT')).toBe(0);
   await rm(join(directory, 'data/a'), { recursive: true });
+  const removal = withActualID(/members remove .*/.exec(page)?.[0] ?? '');
+  expect(await quorate(removal.split(' '))).toMatchObject({ code: 0 });
   await follow(lostDisk);
+  await allJoined();
+  expect(await type('a', 'init')).toContain('already belongs to a cluster');
   for (const name of ['a', 'b', 'c']) expect(await stop(name, 'SIGINT')).toBe(0);
 });
 

@@ -17,11 +17,6 @@ const RECIPES: [page: string, recipe: RegExp, wrap: (code: string) => string][] 
     (code) => `const a = { raft }, b = { id, address }, c = b; ${code}`,
   ],
   [
-    'docs/getting-started/raft-api.md',
-    /(?<=case 'join':\n).*?(?=return)/s,
-    (code) => `const name = id, value = address; ${code}`,
-  ],
-  [
     'docs/migration/porting-from-go.md',
     /(?<=^### Joining a cluster\n[^#]*?```ts\n).*?(?=^const )/ms,
     (code) => `${code}; await handleJoin(raft, id, address);`,
