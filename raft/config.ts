@@ -105,10 +105,9 @@ export interface Config {
    */
   leaderLeaseTimeout: number;
   /**
-   * The node's unique server ID, at most 512 UTF-8 bytes. An ID belongs to one copy of the data, so
-   * a node that lost its data needs a new one. Get it from `loadOrCreateServerID`, which ensures
-   * this. A fixed ID also works, but is as unsafe after a disk loss as in Go: the empty node can
-   * help elect a leader that lacks acknowledged writes. Required.
+   * The node's unique server ID, at most 512 UTF-8 bytes. Prefer `loadOrCreateServerID`, which
+   * gives a node that lost its data a new ID. Under a fixed ID, such a voter does not count toward
+   * a quorum until it has caught up, provided that its peers are not Go servers. Required.
    */
   localID: ServerID;
   /**

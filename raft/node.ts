@@ -201,7 +201,7 @@ export interface RaftNode {
    * later membership change can overtake the catch-up, so await this call if the order matters.
    *
    * A voter's address changes only if the server at the new address has that voter's entries. A
-   * server that lost its data must be added under a new ID; see `loadOrCreateServerID`.
+   * leader that cannot tell, because it has not heard from the voter, catches that server up first.
    *
    * A removed server without pre-vote may return with a newer term than the leader's. The leader
    * then adds it as a nonvoter and steps down, and the call fails with {@link ErrLeadershipLost}.
@@ -233,8 +233,9 @@ export interface RaftNode {
    * because nonvoters do not affect quorum. A server that appears to hold another cluster's data is
    * rejected. Requires protocol version 3. See {@link RaftNode.addVoter} for parameters and errors.
    *
-   * As in Go, an unreachable server's data is never checked, even when it is promoted later. This call
-   * does not check the data at a nonvoter's new address either. To add a voter, call `addVoter` alone.
+   * An unreachable server is checked at first contact, by whichever quorate leader makes it. If it has
+   * other data, it gets no entries and cannot be promoted. At a nonvoter's new address, the data is
+   * checked only if this leader has seen the cluster ID at the old one.
    *
    * As in Go, a voter keeps its vote. Its new address is checked as in `addVoter`, so the server must
    * be reachable there. For a nonvoter, the call cancels a promotion that is in progress. Go:

@@ -83,6 +83,9 @@ it('keeps a former member from leading when the lost-disk runbook is followed', 
   });
 });
 
-it('loses an acknowledged write if the old ID is reused, as the runbook warns', async () => {
-  expect(await replaceDisk({ reusesID: true })).toMatchObject({ writesByLeader: { b: [1, 3] } });
+it('keeps a former member from leading even if the old ID is reused', async () => {
+  expect(await replaceDisk({ reusesID: true })).toEqual({
+    isAdded: true,
+    writesByLeader: { a: [1, 2, 3] },
+  });
 });

@@ -1,6 +1,7 @@
 import type { Effects } from './effect.ts';
 import { commitConfiguration, saveFormerMembers } from './membership/configuration-entries.ts';
 import { unlistFormerVoters } from './membership/emptied-voters.ts';
+import { forgetFinishedJoins } from './membership/first-contact.ts';
 import type { NodeState } from './node-state.ts';
 import { commitClusterID } from './validate/cluster-id.ts';
 
@@ -13,10 +14,13 @@ export function applyCommitted(node: NodeState, commitIndex: number, out: Effect
   if (commitIndex <= node.commitIndex) return;
   const { leadership, configurations } = node;
   const newsIndex = Math.max(configurations.latestIndex, leadership?.commitment.startIndex ?? 0);
-  const mayHaveFormerVoters = leadership !== null && node.commitIndex < newsIndex;
+  const mayChangeMembers = leadership !== null && node.commitIndex < newsIndex;
   node.commitIndex = commitIndex;
   commitConfiguration(node);
-  if (mayHaveFormerVoters) unlistFormerVoters(node, out);
+  if (mayChangeMembers) {
+    unlistFormerVoters(node, out);
+    forgetFinishedJoins(node, out);
+  }
   commitClusterID(node, out);
   saveFormerMembers(node, out);
   if (commitIndex <= node.lastApplied) return;

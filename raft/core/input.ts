@@ -131,6 +131,7 @@ export type MainInput =
   | { readonly kind: 'commitAdvanced'; readonly leadership: Leadership }
   | { readonly kind: 'announceFormerMembers'; readonly leadership: Leadership }
   | { readonly kind: 'peerIntact'; readonly peer: Progress }
+  | { readonly kind: 'peerChecked'; readonly peer: Progress }
   | { readonly kind: 'resign'; readonly leadership: Leadership }
   | { readonly kind: 'diskState'; readonly isStalled: boolean }
   | { readonly kind: 'newerTerm'; readonly leadership: Leadership; readonly term: number }

@@ -141,8 +141,9 @@ export class NodeState {
 
   /** The voters that this server has found emptied while it had no other leader, or itself. */
   readonly emptiedVoters = new Set<ServerID>();
-  /** The lists in the last request, which rarely change and so are rarely decoded. */
+  /** The last lists from the leader of `term`, which rarely change and so are rarely decoded. */
   lastLists: {
+    readonly term: number;
     readonly bytes: Uint8Array | null;
     readonly committed: Configuration;
     readonly namesSelf: boolean;

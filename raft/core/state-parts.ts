@@ -6,6 +6,7 @@ import type {
   ServerAddress,
   ServerID,
 } from '../configuration.ts';
+import type { RPCHeader } from '../ports/messages.ts';
 import { Tally } from './quorum.ts';
 import type { Commitment } from './replication/commitment.ts';
 
@@ -154,7 +155,7 @@ export class Leadership {
   readonly catchUps = new Map<ServerID, CatchUp>();
   /** The match indexes reached by the most recent aborted catch-ups, by server ID. */
   readonly abortedCatchUps = new Map<ServerID, number>();
-  /** A no-op is due, to repeat the former members or to readmit an emptied voter. */
+  /** A no-op is due, to repeat the former members or because a peer waits for a new entry. */
   mustAnnounce = false;
   /** A step-down is queued on the main loop. Peer loops ignore all inputs until it runs. */
   isResigning = false;
@@ -236,6 +237,10 @@ export class Progress {
   readmitIndex = 0;
   /** The round at the last unmarked reply or, for an emptied voter, at the first marked one. */
   markRound = 0;
+  /** The header with the lists that this follower is being sent, and the round when that began. */
+  sentLists: { readonly header: RPCHeader; readonly round: number } | null = null;
+  /** The round of the latest accepted request that was not a heartbeat. */
+  acceptedRound = 0;
   /** True if the latest reply may come from an emptied voter, and so counts toward no quorum. */
   isDiscounted = false;
   /** The newest round that this follower has confirmed. */
@@ -250,6 +255,11 @@ export class Progress {
    * does not depose the leader until the entry is committed.
    */
   ignoreTermUntilIndex = 0;
+  /**
+   * Why the server gets no entries yet (`membership/first-contact.ts`): its data is unchecked, the
+   * result is being recorded, or the entry at this index must commit first. Null otherwise.
+   */
+  hold: 'unchecked' | 'recording' | number | null = null;
   /** The last entry to send to a removed server, so that it learns of its removal. */
   lastIndexToSend = Number.MAX_SAFE_INTEGER;
   /** True when replication to this server has ended. */
@@ -297,9 +307,12 @@ export interface CatchUp {
    * at the new address must reach this index, and must not be empty.
    */
   readonly acknowledged: number | null;
+  /** True once the server has replied, so that its data has been checked. */
+  hasReplied: boolean;
   /** A pass ends when the server has all entries that were committed at its start. */
   pass: number;
   passStartedMs: number;
+  /** 0 for a voter that is changing its address, and needs no entries first. */
   passEnd: number;
   /** Consecutive election timeouts without a reply. */
   silentTimeouts: number;

@@ -31,6 +31,7 @@ import {
   saveFormerMembers,
 } from './membership/configuration-entries.ts';
 import { listIfIntact } from './membership/emptied-voters.ts';
+import { onPeerChecked } from './membership/first-contact.ts';
 import {
   announceFormerMembers,
   onCatchUp,
@@ -111,6 +112,7 @@ const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
   commitAdvanced: onCommitAdvanced,
   announceFormerMembers,
   peerIntact: (node, { peer }, _now, out) => listIfIntact(node, peer, out),
+  peerChecked: onPeerChecked,
   newerTerm: onNewerTerm,
   resign: onResign,
   diskState: (node, { isStalled }) => {

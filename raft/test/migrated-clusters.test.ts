@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
 import { CLUSTER } from '../../dev/fixtures/new-server.ts';
-import { Gate, ListFSM, TestCluster, type TestNode } from '../../dev/fixtures/runtime.ts';
+import { Gate, ListFSM, TestCluster, TestNode } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { recoveredClusterID } from '../core/validate/cluster-id.ts';
 import { KEY_CURRENT_TERM } from '../ports/stable.ts';
 import { recoverCluster } from '../recover-cluster.ts';
 import { loadOrCreateServerID } from '../server-id.ts';
@@ -62,9 +63,104 @@ describe('a join without cluster IDs', () => {
 
     await nodes.time.result(a.raft.addVoter(b.id, b.address));
     expect([b.applied, a.raft.clusterID()]).toEqual([['imported'], '']);
-    // A leader does not warn about data that it remembers sending.
-    const warning = 'warn: joining server has data, and no cluster ID to verify its origin';
-    expect(a.lines.filter((line) => line === warning)).toHaveLength(cause === 'an abort' ? 0 : 1);
+    await nodes.close();
+  });
+
+  it("refuses another cluster's server, whose indexes and terms match", async () => {
+    const nodes = new TestCluster();
+    const [a, b] = [await addImported(nodes, 'a'), await addImported(nodes, 'bcd')];
+    for (const node of [a, b]) await restart(nodes, node);
+    await nodes.leader([a]);
+    const error = await nodes.time.error(a.raft.addVoter(b.id, b.address));
+    expect(error?.message).toMatch(/expected an empty server, found entries up to 100/);
+    await nodes.close();
+  });
+});
+
+describe('a nonvoter that was down when it was added', () => {
+  /** Adds d to a cluster of three without an ID, and then stops the leader. */
+  async function addedByFormerLeader(hasData: boolean) {
+    const nodes = new TestCluster();
+    const members: TestNode[] = [];
+    for (const _ of 'abc') members.push(await addImported(nodes, 'abc'));
+    for (const node of members) await restart(nodes, node);
+    const first = await nodes.leader();
+    await nodes.time.result(first.raft.addNonvoter('d', 'd:1'));
+    await nodes.time.result(first.stop());
+    const leader = await nodes.leader(members.filter((node) => node !== first));
+    const d = hasData ? await addImported(nodes, 'dxy') : nodes.add();
+    await restart(nodes, d);
+    await nodes.time.pass(500);
+    return { nodes, first, leader, d };
+  }
+
+  it('gets no entries and no vote from the next leader if it has other data', async () => {
+    const { nodes, leader, d } = await addedByFormerLeader(true);
+    expect(d.raft.lastIndex()).toBe(100);
+    const error = await nodes.time.error(leader.raft.addVoter(d.id, d.address));
+    expect(error?.message).toMatch(/expected an empty server/);
+    await nodes.time.result(leader.raft.addNonvoter(d.id, d.address, 0, { unchecked: true }));
+    await nodes.time.until(() => d.raft.lastIndex() > 100);
+    await nodes.close();
+  });
+
+  it('is checked only once if it is empty', async () => {
+    const { nodes, first, leader, d } = await addedByFormerLeader(false);
+    expect(d.applied).toEqual(['imported']);
+    await nodes.time.result(leader.stop());
+    await restart(nodes, first);
+    const next = await nodes.leader(nodes.nodes.filter((node) => node !== leader));
+    await nodes.time.result(next.raft.addVoter(d.id, d.address));
+    await nodes.close();
+  });
+});
+
+describe('the survivors of a recovery that keeps the cluster ID', () => {
+  /** Recovers a, b and c out of seven. The other four are a majority of the old cluster. */
+  async function recovered(firstAttempt: string) {
+    const nodes = new TestCluster();
+    const id = recoveredClusterID(CLUSTER, voters('a', 'b', 'c'), 1);
+    for (const _ of 'abcdefg') await addImported(nodes, 'abcdefg', id);
+    const [kept, lost] = [nodes.nodes.slice(0, 3), nodes.nodes.slice(3)];
+    for (const node of kept) {
+      await recover(nodes, node, node.id === 'a' ? firstAttempt : 'abc');
+      await nodes.time.result(node.stop());
+    }
+    for (const node of kept) await recover(nodes, node, 'abc');
+    const leader = await nodes.leader(kept);
+    await nodes.time.result(leader.raft.apply(utf8('after')));
+    expect(leader.raft.clusterID()).toBe(id);
+    return { nodes, kept, lost, leader };
+  }
+
+  it.each(['abc', 'a'])('reject the old members after a first attempt with %s', async (list) => {
+    const { nodes, kept, lost, leader } = await recovered(list);
+    for (const node of lost) await restart(nodes, node);
+    await nodes.time.result((await nodes.leader(lost)).raft.apply(utf8('old')));
+    await nodes.time.pass(500);
+    for (const { applied, raft } of kept) {
+      expect(applied).toEqual(['imported', 'after']);
+      expect(raft.status().rejectedPeers).toContainEqual(
+        expect.objectContaining({ reason: 'cluster-mismatch' }),
+      );
+    }
+    const error = await nodes.time.error(leader.raft.addVoter('d', 'd:1'));
+    expect(error).toMatchObject({ code: 'ERR_SERVER_NOT_READY' });
+    await nodes.close();
+  });
+
+  it('follow an old member that was reset and added while they were down', async () => {
+    const { nodes, kept, leader } = await recovered('abc');
+    const absent = kept.find((node) => node !== leader) ?? leader;
+    await nodes.time.result(absent.stop());
+    const d = new TestNode(nodes.time, 'd', 7, {});
+    nodes.nodes[3] = d;
+    await restart(nodes, d);
+    await nodes.time.result(leader.raft.addVoter(d.id, d.address));
+    await nodes.time.result(leader.raft.leadershipTransferToServer(d.id, d.address));
+    await nodes.time.until(() => d.isLeader);
+    await restart(nodes, absent);
+    expect(await nodes.leader([...kept, d])).toBe(d);
     await nodes.close();
   });
 });

@@ -14,8 +14,8 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'interrupted-join-refused',
     title: 'a cluster without an ID refuses a server whose join was interrupted',
-    file: 'raft/core/membership/new-server.ts',
-    find: "node.clusterID === '' && !rpcHeader.clusterID?.length",
+    file: 'raft/core/membership/joining-data.ts',
+    find: 'joining?.includes(id)',
     replace: 'false',
     search: 'raft',
     test: 'raft/test/migrated-clusters.test.ts',

@@ -163,7 +163,9 @@ export class IdleOperator {
       },
       exemptionFor: (error) =>
         exemptionForRefusal(error, {
-          onlyOneHasClusterID: leaderHasID !== nodeHasID,
+          // Next to Go servers, the leader that began the join may have had an ID that this one lacks.
+          onlyOneHasClusterID:
+            leaderHasID !== nodeHasID || (!leaderHasID && node.world.profile.oldNodes),
           neitherHasClusterID: !leaderHasID && !nodeHasID,
           hasOrphanedEntries: hasOrphanedEntries(node),
           oldClusterID: this.#recoveries.isInOldCluster(node) ? node.clusterID : null,

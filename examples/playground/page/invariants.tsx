@@ -27,8 +27,8 @@ export function Invariants({ run }: { run: Run }): JSX.Element {
           {violation.message}.{' '}
           {hasWiped
             ? 'A voter lost its disk, including its vote and the entries it had acknowledged. ' +
-              'Raft cannot guarantee safety after that: remove such a server and add it back ' +
-              'under a new ID.'
+              'The other servers could not tell, or too few of them kept their data. A new ID ' +
+              'for that server would have been safe.'
             : 'Please report this bug. “Copy link” creates a URL that reproduces it.'}
         </p>
       )}

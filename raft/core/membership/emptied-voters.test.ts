@@ -56,6 +56,13 @@ describe('the mark of a new server', () => {
     expect(singleEffect(out, 'reply').reply.rpcHeader.isNew).toBe(true);
   });
 
+  it('stays if a later request of the same leader omits the list', () => {
+    const node = bootstrapped();
+    append(node, '{"voters":["a"]}');
+    const out = append(node, '', { rpcHeader: headerOf('b') });
+    expect(singleEffect(out, 'reply').reply.rpcHeader.isNew).toBe(true);
+  });
+
   it('keeps a listed server that has bootstrapped again from campaigning during its replay', () => {
     const node = bootstrapped();
     append(node, '{"voters":["a"]}', { prevLogEntry: 9, entries: [], leaderCommitIndex: 9 });

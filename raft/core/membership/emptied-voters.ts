@@ -13,7 +13,8 @@ import type { AppendEntriesRequest, RPCHeader, WithRPCHeader } from '../../ports
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Progress } from '../state-parts.ts';
-import { decodeLists, encodeLists, type KnownServers } from './known-servers.ts';
+import { newerLeftOut } from '../validate/left-out.ts';
+import { decodeLists, encodeLists, NO_LISTS, updateKnown } from './known-servers.ts';
 
 /** The log message about an emptied voter, from the voter itself, a leader or a candidate. */
 export const EMPTIED_VOTER =
@@ -21,23 +22,14 @@ export const EMPTIED_VOTER =
   'voters are not a majority, writes stop until they are, or until an operator recovers the ' +
   'cluster; see docs/operations/disaster-recovery.md#a-disk-is-lost';
 
-/** Applies a change to the known servers, and saves them if they differ. */
-function update(node: NodeState, change: Partial<KnownServers>, out: Effects): void {
-  const known = { ...node.known, ...change };
-  if (JSON.stringify(known) === JSON.stringify(node.known)) return;
-  node.known = known;
-  node.leaderHeader = null;
-  out.push({ kind: 'persistKnownServers', known });
-}
-
-/** Lists `added`, and drops the servers that can no longer vote, since their IDs may be reused. */
-function listVoters(node: NodeState, added: readonly ServerID[], out: Effects): void {
+/** Returns the list with `added`, and without the servers that can no longer vote, since their IDs may be reused. */
+function votersWith(node: NodeState, added: readonly ServerID[]): ServerID[] {
   const { latest, committed } = node.configurations;
   const voters = new Set(
     node.known.voters.filter((id) => hasVote(latest, id) || hasVote(committed, id)),
   );
   for (const id of added) if (id !== node.self.id) voters.add(id);
-  update(node, { voters: [...voters].sort() }, out);
+  return [...voters].sort();
 }
 
 /** Drops this server's mark permanently. */
@@ -46,7 +38,7 @@ export function dropMark(node: NodeState, out: Effects): void {
   const { isNew: _, ...header } = node.self.header;
   node.self.header = header;
   node.emptiedVoters.delete(node.self.id);
-  update(node, { isNew: false }, out);
+  updateKnown(node, { isNew: false }, out);
 }
 
 /** Returns true if the sender of a message has had data, and has lost it. */
@@ -80,23 +72,35 @@ export function voteCounts(
 }
 
 /**
- * Adds the leader's list to a follower's own, because a new leader may have missed a voter. Returns
- * true if the leader lists this server although it is new.
+ * Saves the leader's lists. Its voters are added to the follower's own, because a new leader may have
+ * missed one. Returns true if the leader lists this server although it is new.
  */
 export function receiveLists(
   node: NodeState,
-  { rpcHeader }: AppendEntriesRequest,
+  { rpcHeader, term }: AppendEntriesRequest,
   nowMs: number,
   out: Effects,
 ): boolean {
   const { self, configurations, emptiedVoters } = node;
-  // A custom transport may have mangled a field that it does not know.
-  const bytes = isBytes(rpcHeader.knownServers) ? rpcHeader.knownServers : null;
-  let last = node.lastLists;
-  if (last?.committed !== configurations.committed || !bytesEqual(last.bytes, bytes)) {
-    const { voters } = decodeLists(bytes);
-    listVoters(node, voters, out);
-    last = { bytes, committed: configurations.committed, namesSelf: voters.includes(self.id) };
+  let last = node.lastLists?.term === term ? node.lastLists : null;
+  // The leader omits lists that have not changed, and a custom transport may have mangled them.
+  const { knownServers: sent } = rpcHeader;
+  const bytes =
+    sent !== undefined && isBytes(sent) && sent.length > 0 ? sent : (last?.bytes ?? null);
+  const isSame = last !== null && (last.bytes === bytes || bytesEqual(last.bytes, bytes));
+  if (last?.committed !== configurations.committed || !isSame) {
+    const lists = decodeLists(bytes);
+    const { voters, unchecked } = lists;
+    // A Go leader checks no nonvoter before it sends entries, and finishes no earlier join.
+    const { joining } = lists === NO_LISTS ? node.known : lists;
+    const leftOut = newerLeftOut(node.known.leftOut, lists.leftOut);
+    updateKnown(node, { voters: votersWith(node, voters), unchecked, joining, leftOut }, out);
+    last = {
+      term,
+      bytes,
+      committed: configurations.committed,
+      namesSelf: voters.includes(self.id),
+    };
     node.lastLists = last;
   }
   if (emptiedVoters.size > 0) emptiedVoters.clear();
@@ -121,17 +125,22 @@ export function listIfIntact(node: NodeState, peer: Progress, out: Effects): voi
   const { id } = peer.server;
   // The ID of a removed server may have been reused by now.
   if (node.leadership !== peer.leadership || peer.removedFromConfiguration) return;
-  if (peer.isIntact && hasVote(node.configurations.latest, id)) listVoters(node, [id], out);
+  if (peer.isIntact && hasVote(node.configurations.latest, id)) {
+    updateKnown(node, { voters: votersWith(node, [id]) }, out);
+  }
 }
 
 /** Drops the servers whose removal or demotion this leader has committed. */
 export function unlistFormerVoters(node: NodeState, out: Effects): void {
-  listVoters(node, [], out);
+  updateKnown(node, { voters: votersWith(node, []) }, out);
 }
 
 /**
  * Returns the header of a request with entries or a commit index. Once the other voters have
  * committed an emptied voter's no-op, its list leaves that voter out, which readmits it.
+ *
+ * An intact follower that has accepted the current lists does not get them again until a request
+ * fails. Sending them with every request costs almost 3% of a single write.
  */
 export function appendHeader(node: NodeState, peer: Progress, commitIndex: number): RPCHeader {
   const { self } = node;
@@ -141,7 +150,11 @@ export function appendHeader(node: NodeState, peer: Progress, commitIndex: numbe
   if (node.leaderHeader?.base !== self.header) {
     node.leaderHeader = { base: self.header, header: headerWithout(node, null) };
   }
-  return node.leaderHeader.header;
+  const { header } = node.leaderHeader;
+  if (peer.sentLists?.header !== header) peer.sentLists = { header, round: peer.leadership.round };
+  // A follower that restarts unnoticed would take a request without lists for a Go leader's.
+  const mayOmit = peer.isIntact && node.known.unchecked === undefined;
+  return mayOmit && peer.acceptedRound > peer.sentLists.round ? self.header : header;
 }
 
 function headerWithout({ self, known }: NodeState, readmitted: ServerID | null): RPCHeader {

@@ -1,26 +1,45 @@
 /**
- * What a server knows about the data of other servers. A leader sends it with every AppendEntries
- * request except a heartbeat, and the receiver saves it before the entries.
+ * What a server knows about the data of other servers. A leader sends it with AppendEntries
+ * requests, and the receiver saves it before the entries.
  */
 import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import {
   assertBoolean,
+  assertIndex,
   assertString,
   listOf,
   objectOf,
+  optional,
   orNull,
+  type Validator,
 } from '../../../internal/validators.ts';
 import { MAX_SERVERS, type ServerID } from '../../configuration.ts';
 import { stableRecord } from '../../ports/stable.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../node-state.ts';
 
-/** The lists that a leader shares with its followers. */
+/** The members that `recoverCluster` has left out; see `validate/left-out.ts`. */
+export interface LeftOut {
+  readonly ids: readonly ServerID[];
+  /** Grows with each recovery: at least the index of the last configuration before it. */
+  readonly index: number;
+  /** False after the recovery of a sole survivor, whose new cluster ID excludes them. */
+  readonly isEnforced: boolean;
+}
+
+/** The lists that a leader shares with its followers. An optional list is omitted when empty. */
 export interface ServerLists {
   /** The voters that have caught up with a leader, and so have had data. */
   readonly voters: readonly ServerID[];
+  /** The nonvoters that have not replied since they were added; see `first-contact.ts`. */
+  readonly unchecked?: readonly ServerID[] | undefined;
+  /** The servers that a cluster without an ID has begun to catch up, oldest first. */
+  readonly joining?: readonly ServerID[] | undefined;
+  readonly leftOut?: LeftOut | undefined;
 }
 
-/** The lists, which do not name the server that stores them, and that server's own mark. */
+/** The lists, and the mark of the server that stores them. `voters` does not name that server. */
 export interface KnownServers extends ServerLists {
   /** True if this server started empty, and has not caught up with a leader yet. */
   readonly isNew: boolean;
@@ -29,23 +48,43 @@ export interface KnownServers extends ServerLists {
 /** The lists of a server that knows nothing about the others. */
 export const NO_LISTS: ServerLists = { voters: [] };
 
-const LISTS = { voters: listOf(assertString) };
+const readIDs: Validator<readonly ServerID[]> = listOf(assertString);
+const LISTS = {
+  voters: readIDs,
+  unchecked: optional(readIDs),
+  joining: optional(readIDs),
+  leftOut: optional(
+    objectOf<LeftOut>({ ids: readIDs, index: assertIndex, isEnforced: assertBoolean }),
+  ),
+};
 const readLists = objectOf<ServerLists>(LISTS);
+const readKnown = objectOf<KnownServers>({ isNew: assertBoolean, ...LISTS });
 
-/** The record in the stable store. It is null before the first start, and after a recovery. */
-export const KNOWN_SERVERS = stableRecord(
-  'KnownServers',
-  orNull(objectOf<KnownServers>({ isNew: assertBoolean, ...LISTS })),
-  null,
-);
+/** The record in the stable store, or null before the first start. */
+export const KNOWN_SERVERS = stableRecord('KnownServers', orNull(readKnown), null);
+
+/** Returns a list, or undefined if it is empty. */
+export function unlessEmpty(ids: readonly ServerID[] = []): readonly ServerID[] | undefined {
+  return ids.length === 0 ? undefined : ids;
+}
+
+/** Applies a change to the known servers, and saves them if they differ. */
+export function updateKnown(node: NodeState, change: Partial<KnownServers>, out: Effects): void {
+  const known = { ...node.known, ...change };
+  if (JSON.stringify(known) === JSON.stringify(node.known)) return;
+  node.known = known;
+  node.leaderHeader = null;
+  out.push({ kind: 'persistKnownServers', known });
+}
 
 /** Encodes the value of `RPCHeader.knownServers`. */
-export function encodeLists({ voters }: ServerLists): Uint8Array {
-  return utf8(JSON.stringify({ voters }));
+export function encodeLists({ voters, unchecked, joining, leftOut }: ServerLists): Uint8Array {
+  const enforced = leftOut?.isEnforced ? leftOut : undefined;
+  return utf8(JSON.stringify({ voters, unchecked, joining, leftOut: enforced }));
 }
 
 /** Ignores malformed lists, so that their sender is treated like a Go leader, which sends none. */
-export function decodeLists(bytes: Uint8Array | null): ServerLists {
+export function decodeLists(bytes: Uint8Array | null | undefined): ServerLists {
   if (!isBytes(bytes)) return NO_LISTS;
   try {
     const lists = readLists('KnownServers', JSON.parse(utf8ToString(bytes)));

@@ -23,6 +23,7 @@ import { drainReplication, replicate, returnToProbe } from '../replication/repli
 import { type CatchUp, type Leadership, Progress, type RequestID } from '../state-parts.ts';
 import { configurationProposal } from './configuration-entries.ts';
 import { listIfIntact } from './emptied-voters.ts';
+import { isUnchecked, trackChange } from './first-contact.ts';
 import {
   catchUpOf,
   finishCatchUp,
@@ -172,6 +173,7 @@ function changeConfiguration(
     },
     'updating configuration',
   );
+  trackChange(node, leadership, change, out);
   const proposal = configurationProposal(next, node.self, node.config.protocolVersion < 2);
   // As in Go, a sole voter does not wait for the voter that it adds, which may not be serving yet.
   // It cannot remove or demote itself, because a configuration needs a voter.
@@ -282,6 +284,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
       const peer =
         adoptCatchUpPeer(leadership, server) ??
         new Progress(leadership, server, lastIndexOf(node) + 1, now.ms);
+      if (isUnchecked(node, server.id)) peer.hold = 'unchecked';
       leadership.peers.set(server.id, peer);
       out.push({
         kind: 'observe',

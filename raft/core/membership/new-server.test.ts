@@ -390,7 +390,15 @@ describe('AddVoter for an existing member', () => {
       expect(node.configurations.latestIndex).toBe(1);
     });
 
-    it.each(['a', 'b', 'c'])('moves %s only once it has replied with its entries', (id) => {
+    it('catches up a voter that this leader has never reached before it moves the vote', () => {
+      const node = establishedLeader();
+      const sent = respondToProbe(node, add(node, 'c', move), { lastLog: 1, term: 2 });
+      expect(effectsOfKind(sent, 'post')).toEqual([]);
+      runMainLoop(node, ackEntries(node, sent));
+      expect(node.configurations.latest.servers[2]?.address).toBe('new:1');
+    });
+
+    it.each(['a', 'b'])('moves %s only once it has replied with its entries', (id) => {
       const node = establishedLeader();
       const probe = add(node, id, move);
       const timer = { kind: 'peerTimer', peer: probe.peer, timer: 'catchUp' } as const;

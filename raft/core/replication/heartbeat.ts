@@ -17,8 +17,8 @@ export function sendHeartbeat(node: NodeState, peer: Progress, out: Effects): vo
   peer.heartbeatInFlight = true;
   peer.heartbeatPending = false;
   peer.leadership.round += 1;
-  const request =
-    peer.joining === 'verifying' ? identityRequest(node, peer) : heartbeat(node, peer.leadership);
+  const isProbe = peer.joining === 'verifying' || peer.hold === 'unchecked';
+  const request = isProbe ? identityRequest(node, peer) : heartbeat(node, peer.leadership);
   out.push({ kind: 'sendHeartbeat', peer, round: peer.leadership.round, request });
 }
 

@@ -89,6 +89,19 @@ describe('readmission of an emptied voter', () => {
     expect(singleEffect(noop, 'startAppend').entries).toMatchObject([{ index: 4 }]);
   });
 
+  it('repeats the list until the voter has accepted it, and again after a failure', () => {
+    const { node, peer, listFor } = listed();
+    expect([listFor(), listFor()]).toEqual([
+      ['a', 'b'],
+      ['a', 'b'],
+    ]);
+    const out = stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'commit' });
+    appendReplied(node, singleEffect(out, 'sendAppend'), {});
+    expect(listFor()).toEqual([]);
+    returnToProbe(peer, new Effects());
+    expect(listFor()).toEqual(['a', 'b']);
+  });
+
   it('confirms no read and renews no lease with the voter', () => {
     const { node, leadership, heartbeat } = listed();
     step(node, { kind: 'verify', requestID: 1 });

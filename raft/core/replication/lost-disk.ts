@@ -6,7 +6,7 @@ import type { InputOf } from '../handler.ts';
 import { isEmptied, reportEmptied } from '../membership/emptied-voters.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import type { Progress } from '../state-parts.ts';
-import { returnToProbe, sendNow } from './replication.ts';
+import { requestNoop, returnToProbe, sendNow } from './replication.ts';
 
 type PeerReply = InputOf<'heartbeatReply' | 'appendReply' | 'snapshotReply'>;
 
@@ -54,8 +54,7 @@ function awaitReadmission(node: NodeState, sent: PeerReply, out: Effects): void 
     peer.readmitIndex = lastIndexOf(node) + 1;
   } else if (sent.kind !== 'heartbeatReply' || lastIndexOf(node) >= peer.readmitIndex) return;
   // Each heartbeat asks again, because a restore or a transfer may keep the leader from appending.
-  leadership.mustAnnounce = true;
-  out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
+  requestNoop(leadership, out);
 }
 
 /**

@@ -20,7 +20,7 @@ export function drainReplication(
   peer.lastIndexToSend = lastIndex;
   peer.leadership.removedPeers.add(peer);
   out.setPeerTimer(peer, 'nextHeartbeat', null);
-  if (peer.backingOff || peer.state === 'snapshot') endReplication(peer, out);
+  if (peer.backingOff || peer.hold !== null || peer.state === 'snapshot') endReplication(peer, out);
   else replicate(node, peer, out);
 }
 
@@ -42,6 +42,12 @@ export function sendNow(node: NodeState, peer: Progress, out: Effects): void {
   replicate(node, peer, out);
 }
 
+/** Asks the main loop to append a no-op. */
+export function requestNoop(leadership: Leadership, out: Effects): void {
+  leadership.mustAnnounce = true;
+  out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
+}
+
 /** Stops replication to a peer immediately. */
 export function endReplication(peer: Progress, out: Effects): void {
   if (peer.hasEnded) return;
@@ -61,6 +67,10 @@ export function endReplication(peer: Progress, out: Effects): void {
  */
 export function replicate(node: NodeState, peer: Progress, out: Effects, isIdle = false): void {
   if (peer.hasEnded || peer.sending || peer.backingOff || peer.state === 'snapshot') return;
+  if (peer.hold !== null) {
+    if (typeof peer.hold !== 'number' || node.commitIndex < peer.hold) return;
+    peer.hold = null;
+  }
   const pipelined = peer.state === 'pipeline' && peer.canPipeline;
   if (!pipelined && peer.inFlight > 0) return;
   if (peer.inFlight >= node.config.maxInFlight) return;
@@ -128,6 +138,7 @@ export function returnToProbe(peer: Progress, out: Effects): void {
   if (peer.readmitIndex > 0 && peer.readmitIndex <= peer.leadership.commitment.commitIndex) {
     peer.readmitIndex = Number.POSITIVE_INFINITY;
   }
+  peer.sentLists = null;
   peer.epoch += 1;
   peer.inFlight = 0;
   peer.sending = false;

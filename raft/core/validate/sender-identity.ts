@@ -13,6 +13,7 @@ import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import type { RPCOutcome } from '../input.ts';
 import type { NodeState, Self } from '../node-state.ts';
+import { leftOutError } from './left-out.ts';
 
 /**
  * Returns the sender of a request. Legacy versions send no ID, and put the address in the message
@@ -101,6 +102,13 @@ export function requestSenderError(node: NodeState, request: RPCRequest, nowMs: 
   if (isFromAnotherCluster(node, request.rpcHeader)) {
     node.rejectedPeers.record(sender, 'cluster-mismatch', nowMs);
     return clusterMismatchError(node, sender, request.rpcHeader, nowMs);
+  }
+  const leftOut = leftOutError(node, sender.id, request);
+  if (leftOut !== null) {
+    node.rejectedPeers.record(sender, 'cluster-mismatch', nowMs);
+    const text = 'rejecting messages from another cluster';
+    node.limitedLogger.error(`left out ${sender.id}`, nowMs, { error: leftOut }, text);
+    return leftOut;
   }
   if (!isSameServer(sender, self)) {
     if (request.kind !== 'AppendEntriesRequest') recordAddress(node, sender);

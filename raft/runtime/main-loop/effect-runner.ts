@@ -255,7 +255,7 @@ export class EffectRunner {
     if (data.kind !== 'FailedHeartbeatObservation') return data;
     const { lastContactMs, ...rest } = data;
     const contactTime = this.#contactTimes.get(data.peerID) ?? new WallTimeCache();
-    // No `PeerObservation` follows for a server that fails to join.
+    // No `PeerObservation` follows for a server that another leader removes.
     setBounded(this.#contactTimes, data.peerID, contactTime, MAX_SERVERS);
     return { ...rest, lastContact: contactTime.dateOf(lastContactMs, this.#context.clock) };
   }

@@ -1,9 +1,11 @@
+import { type Configuration, inConfiguration } from '../../configuration.ts';
 import { KNOWN_SERVERS, type KnownServers, NO_LISTS } from '../../core/membership/known-servers.ts';
+import type { Configurations } from '../../core/node-state.ts';
 import { readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
 
 /**
- * Reads the known servers, and creates the record of a new server. Data from Go, a recovery or
- * an earlier release has no record, and is intact unless it is only a bootstrap entry. A server
+ * Reads the known servers, and creates the record of a new server. Data from Go or an earlier
+ * release has no record, and is intact unless it is only a bootstrap entry. A server
  * without entries or a snapshot is new even if its record has survived.
  */
 export async function readKnownServers(
@@ -19,7 +21,32 @@ export async function readKnownServers(
   return known;
 }
 
-/** Makes a recovered server intact, and forgets the voters of the old cluster. */
-export async function resetKnownServers(stable: StableStore): Promise<void> {
-  if (await readRecord(stable, KNOWN_SERVERS)) await writeRecord(stable, KNOWN_SERVERS, null);
+/**
+ * Makes a recovered server intact, and records the old members that `members` leaves out. It keeps
+ * those of earlier attempts, whose snapshots have replaced the old configuration.
+ */
+export async function resetKnownServers(
+  stable: StableStore,
+  { latest, committed, latestIndex }: Configurations,
+  members: Configuration,
+): Promise<void> {
+  const known = await readRecord(stable, KNOWN_SERVERS);
+  const old = [...latest.servers, ...committed.servers].map(({ id }) => id);
+  const before = known?.leftOut?.ids ?? [];
+  const index = known?.leftOut?.index ?? 0;
+  const ids = [...new Set([...before, ...old])].filter((id) => !inConfiguration(members, id));
+  // A server that is left out now has the previous index, which must not pass for this one.
+  const hasGrown = ids.some((id) => !before.includes(id));
+  const leftOut = {
+    ids: ids.sort(),
+    index: Math.max(latestIndex, hasGrown ? index + 1 : index),
+    isEnforced: members.servers.length > 1,
+  };
+  const hasLeftOut = ids.length > 0 || index > 0;
+  if (known === null && !hasLeftOut) return;
+  await writeRecord(stable, KNOWN_SERVERS, {
+    isNew: false,
+    ...NO_LISTS,
+    ...(hasLeftOut && { leftOut }),
+  });
 }

@@ -65,7 +65,11 @@ describe('recoverCluster', () => {
     const [meta] = await snaps.list();
     expect(meta).toMatchObject({ version: 1, index: 4, term: 2, configurationIndex: 1 });
     expect(meta?.configuration).toEqual(voters('a', 'c'));
-    expect(store.writes).toEqual(['NeededSnapshot={"index":4,"term":2}', 'delete 1-4']);
+    expect(store.writes).toEqual([
+      'KnownServers={"isNew":false,"voters":[],"leftOut":{"ids":["b"],"index":1,"isEnforced":true}}',
+      'NeededSnapshot={"index":4,"term":2}',
+      'delete 1-4',
+    ]);
     expect(node.fsm instanceof ListFSM && node.fsm.released).toBe(1);
   });
 

@@ -1,0 +1,137 @@
+/**
+ * Lets every leader tell a server's own entries from another cluster's, even without a cluster ID.
+ *
+ * A nonvoter that was down when it was added gets only probes until a leader has checked its data.
+ * Once a leader has sent a server entries, it is no longer empty, and the next leader could not
+ * repeat the check. So the leader first records the result in the known servers, and commits a
+ * no-op: every later leader has that entry, and with it the result.
+ */
+import { RaftError } from '../../../internal/raft-error.ts';
+import {
+  type ConfigurationChange,
+  hasVote,
+  inConfiguration,
+  type ServerID,
+} from '../../configuration.ts';
+import type { AppendEntriesResponse } from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { Handler } from '../handler.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
+import { requestNoop } from '../replication/replication.ts';
+import type { Leadership, Progress } from '../state-parts.ts';
+import { isLeftOut, withoutLeftOut } from '../validate/left-out.ts';
+import { isFromThisCluster } from '../validate/sender-identity.ts';
+import { unknownDataReason } from './joining-data.ts';
+import { unlessEmpty, updateKnown } from './known-servers.ts';
+
+/** The number of unfinished joins that are remembered. */
+const MAX_JOINING = 16;
+
+/** Returns true if no leader has checked this nonvoter's data yet. */
+export function isUnchecked({ known }: NodeState, id: ServerID): boolean {
+  return known.unchecked?.includes(id) === true;
+}
+
+const without = (ids: readonly ServerID[] | undefined, id: ServerID): ServerID[] =>
+  ids?.filter((other) => other !== id) ?? [];
+
+/** Records whether the server that a change names must be checked. Call it before the append. */
+export function trackChange(
+  node: NodeState,
+  { catchUps, peers }: Leadership,
+  { serverID: id, serverAddress, unchecked: isWaived = false }: ConfigurationChange,
+  out: Effects,
+): void {
+  const catchUp = catchUps.get(id);
+  const peer = peers.get(id);
+  // Only its cluster ID can identify a nonvoter at a new address.
+  const hasMoved =
+    serverAddress !== '' &&
+    peer?.hasClusterID === true &&
+    peer.server.address !== serverAddress &&
+    !hasVote(node.configurations.latest, id);
+  const mustCheck =
+    !isWaived && (catchUp === undefined ? hasMoved || isUnchecked(node, id) : !catchUp.hasReplied);
+  const others = without(node.known.unchecked, id);
+  updateKnown(node, { unchecked: unlessEmpty(mustCheck ? [...others, id].sort() : others) }, out);
+  if (peer === undefined) return;
+  if (mustCheck) peer.hold = 'unchecked';
+  else if (peer.hold === 'unchecked') peer.hold = null;
+}
+
+/** Drops the results that a committed change has made obsolete. */
+export function forgetFinishedJoins(node: NodeState, out: Effects): void {
+  const { latest, committed } = node.configurations;
+  const { unchecked, joining, leftOut } = node.known;
+  const hasJoined = (id: ServerID): boolean =>
+    inConfiguration(committed, id) && !isUnchecked(node, id);
+  updateKnown(
+    node,
+    {
+      unchecked: unlessEmpty(
+        unchecked?.filter((id) => inConfiguration(latest, id) || inConfiguration(committed, id)),
+      ),
+      joining: unlessEmpty(joining?.filter((id) => !hasJoined(id))),
+      leftOut: withoutLeftOut(leftOut, hasJoined),
+    },
+    out,
+  );
+}
+
+/** Checks an unchecked nonvoter's reply to a probe. Returns the reason to ignore it, or null. */
+export function checkFirstContact(
+  node: NodeState,
+  peer: Progress,
+  reply: AppendEntriesResponse,
+  out: Effects,
+): RaftError | null {
+  const { id, address } = peer.server;
+  const reason = unknownDataReason(node, peer, reply);
+  if (reason !== null) {
+    return new RaftError(
+      'ERR_SERVER_NOT_READY',
+      `${id} at ${address} is sent no entries: ${reason}`,
+    );
+  }
+  // Any leader can recognize a server that has the cluster ID.
+  const isRecognizable = isFromThisCluster(node, reply) && !isLeftOut(node, id);
+  peer.hold = isRecognizable ? null : 'recording';
+  peer.mustSend = true;
+  out.push({ kind: 'post', input: { kind: 'peerChecked', peer } });
+  return null;
+}
+
+/** Holds back the entries for a joining server if a later leader could not recognize them. */
+export function recordJoin(node: NodeState, peer: Progress, out: Effects): void {
+  const { id } = peer.server;
+  const isRecorded =
+    node.known.joining?.includes(id) || inConfiguration(node.configurations.latest, id);
+  if (!isLeftOut(node, id) && (node.clusterID !== '' || isRecorded)) return;
+  peer.hold = 'recording';
+  out.push({ kind: 'post', input: { kind: 'peerChecked', peer } });
+}
+
+/** Records that a server has passed its check. Its replication starts once a later entry commits. */
+export const onPeerChecked: Handler<'peerChecked'> = (node, { peer }, _now, out) => {
+  const { leadership, server, joining: phase } = peer;
+  if (node.leadership !== leadership || peer.hasEnded || peer.hold === 'unchecked') return;
+  const { unchecked, joining = [], leftOut } = node.known;
+  const isJoining = phase !== null && node.clusterID === '';
+  updateKnown(
+    node,
+    {
+      unchecked: phase === null ? unlessEmpty(without(unchecked, server.id)) : unchecked,
+      joining: unlessEmpty(
+        isJoining ? [...without(joining, server.id), server.id].slice(-MAX_JOINING) : joining,
+      ),
+      leftOut: withoutLeftOut(leftOut, (id) => id === server.id),
+    },
+    out,
+  );
+  if (peer.hold === 'recording') {
+    peer.hold = lastIndexOf(node) + 1;
+    requestNoop(leadership, out);
+  }
+  // The timer repeats until the entries may be sent.
+  out.setPeerTimer(peer, 'commit', 0);
+};
