@@ -1,6 +1,7 @@
 // Three servers in one process, with sockets and files. Callgrind counts their writes.
 import './steady.ts';
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -107,6 +108,8 @@ async function beginCount(): Promise<void> {
 }
 
 await writeAll(load.warmUpWrites, load.writers);
+// The first child process deoptimizes Node's own code, which must not happen in `beginCount`.
+await once(spawn('vgdb', ['--help'], { stdio: 'ignore' }), 'exit');
 // V8 collects after 64 MB of new buffers. Some code is optimized again afterward.
 globalThis.gc?.();
 await writeAll(load.writes / 2, load.writers);
