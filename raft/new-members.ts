@@ -38,7 +38,7 @@ export function checkNewAddress(trans: Transport, { address }: Pick<Server, 'add
 }
 
 /** Throws for a voter with a key such as `nonVoter: true`, which would be ignored. */
-function checkNewSuffrage(server: Partial<Server>): void {
+export function checkNewSuffrage(server: Partial<Server>): void {
   if (server.suffrage !== ServerSuffrage.Voter) return;
   for (const [key, value] of Object.entries<unknown>(server)) {
     if (value === undefined || value === null || wantsVote(keyWord(key), value) !== false) continue;

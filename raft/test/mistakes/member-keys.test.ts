@@ -6,6 +6,7 @@ import {
   errors,
   hasExistingState,
   newRaft,
+  recoverCluster,
   ServerSuffrage,
   silentLogger,
 } from '../../../index.ts';
@@ -41,6 +42,14 @@ it.each([{ nonVoter: true }, { non_voter: true }, { Suffrage: 1 }, { isVoter: fa
     await expect(raft.bootstrapCluster(members(more))).rejects.toMatchObject(refusal);
   },
 );
+
+it('does not make a voter of a server with nonVoter in a recovery', async () => {
+  const parts = open();
+  await bootstrapCluster(config, ...parts, members({}));
+  await expect(
+    recoverCluster(config, new ListFSM(), ...parts, members({ nonVoter: true })),
+  ).rejects.toThrow('has the key "nonVoter"');
+});
 
 it.each([
   { nonVoter: false },
