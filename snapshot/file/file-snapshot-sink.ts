@@ -134,6 +134,29 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     return this.#outcome;
   }
 
+  /**
+   * Marks a stored snapshot as corrupt, because it has turned out to be partial. A node then starts
+   * from an older snapshot and its log, or refuses to start. Deletes nothing, and never rejects.
+   *
+   * @internal
+   */
+  async withdraw(): Promise<void> {
+    const { fileSystem, logger, finalDirectory: path } = this.#init;
+    if (this.#outcome === null) return;
+    try {
+      await this.#outcome;
+      const meta = fileSystem.join(path, 'meta.json');
+      await fileSystem.rename(meta, `${meta}.partial`);
+      await fileSystem.syncDirectory(path);
+      logger.error(
+        { path },
+        'persist() wrote after it had returned: marked its snapshot as partial',
+      );
+    } catch (thrown) {
+      logger.error({ path, error: asError(thrown) }, 'failed to mark a snapshot as partial');
+    }
+  }
+
   id(): string {
     return this.#init.meta.id;
   }

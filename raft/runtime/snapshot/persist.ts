@@ -2,6 +2,7 @@ import { onAbort } from '../../../internal/abort.ts';
 import { forwardTo } from '../../../internal/forward-to.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { TimeSlices } from '../../../internal/time/time-slicer.ts';
+import { hasMethod } from '../../../internal/type-guards.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import { asError, throwIfError } from '../../errors.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
@@ -121,6 +122,7 @@ export async function persistInto(
   let closed: Promise<void> | null = null;
   let isOver = false;
   let hasSucceeded = false;
+  let isWithdrawn = false;
   const writer = new SlicingWriter((chunk) => {
     if (signal?.aborted) return Promise.reject(signal.reason);
     // After `persist` has failed, the caller may close the sink's file.
@@ -129,13 +131,19 @@ export async function persistInto(
     onSinkCall?.(result);
     return result;
   });
+  const reportLateWrite = (): void => {
+    lateCalls?.reportWrite(closedError());
+    // The snapshot may be stored by now, and no restart may take it for a whole one.
+    if (!isWithdrawn && hasMethod(sink, 'withdraw')) void sink.withdraw();
+    isWithdrawn = true;
+  };
   // These methods are own properties, so the FSM can wrap the sink with spread or spy on it.
   const watched: SnapshotSink = {
     id: () => sink.id(),
     write(chunk) {
       const result = writes.track(() => writer.write(chunk));
       if (!writes.hasEnded) return result;
-      if (hasSucceeded) lateCalls?.reportWrite(closedError());
+      if (hasSucceeded) reportLateWrite();
       // The snapshot fails with this error, so an unhandled one need not crash the process.
       else result.catch(() => {});
       return result;
