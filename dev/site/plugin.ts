@@ -2,6 +2,7 @@ import {
   type Application,
   Converter,
   type DefaultThemeRenderContext,
+  FileRegistry,
   IndexEvent,
   JSX,
   KindRouter,
@@ -95,6 +96,8 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   renderer.defineRouter('site', SiteRouter);
   app.options.setValue('router', 'site');
   extendMarkdown(app);
+  // The default registry refuses links to generated pages. Validation still reports missing files.
+  app.files = new FileRegistry();
 
   converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     for (const module of project.children ?? []) {
