@@ -12,7 +12,7 @@ const manifest: { scripts: Record<string, string> } = JSON.parse(readText('packa
 describe('every document', () => {
   it('references only existing files', () => {
     const exists = (path: string) => existsSync(join(ROOT, path));
-    expect(documents).toContain('docs/maintainers/code-map.md');
+    expect(documents).toContain('docs/maintainers/architecture.md');
     expect(documents.flatMap((path) => brokenPaths(path, readText(path), exists))).toEqual([]);
   });
 
