@@ -1,18 +1,68 @@
 /** A reason to skip a check, or to accept its failure. See docs/maintainers/testing.md. */
 export type Exemption =
+  /**
+   * Restores stop blocking when the faults end, because a server that lacks pre-vote or ignores the
+   * restore flag would start an election during each one.
+   */
   | 'blocking-restore'
+  /**
+   * After a repeated restore into snapshot sinks without `read()`, the servers get one extra
+   * backoff period to converge.
+   */
   | 'diverged-server'
+  /**
+   * A follower postpones an election until it has responded to InstallSnapshot, with a reply or an
+   * error.
+   */
   | 'installing-snapshot'
+  /**
+   * Neither the leader nor a new server has a cluster ID, and `addVoter` refuses the server because
+   * an earlier join left it with entries that were never committed. They look like another
+   * cluster's. Former members must still be accepted.
+   */
   | 'interrupted-join'
+  /**
+   * A restore that was never committed stops its leader, leaves a snapshot that differs from the
+   * log, or is rolled back.
+   */
   | 'interrupted-restore'
+  /**
+   * A member has no cluster ID in a run with Go servers, or `addVoter` refuses data when exactly
+   * one of the leader and the server has a cluster ID, or some leaders in such a run have none.
+   */
   | 'no-cluster-id'
+  /**
+   * `addVoter` reports a cluster mismatch for a server that has the cluster ID from before a
+   * recovery.
+   */
   | 'old-cluster-id'
+  /**
+   * Corruption stops a server during a final transfer or membership change, and the rest are not a
+   * quorum.
+   */
   | 'quorum-lost'
+  /**
+   * A restore cannot be repeated, because it was interrupted on half of the voters. The liveness
+   * checks are skipped.
+   */
   | 'restore-too-early'
+  /**
+   * In a congested run, the simulator fails the silent connection once a snapshot has waited 30
+   * seconds since its last byte, or an unpipelined AppendEntries request since its start. The time
+   * limit still applies.
+   */
   | 'silent-after-last-byte'
+  /**
+   * While a non-member waits for the rest of a snapshot, calls get 10 more seconds to settle, and
+   * open snapshots to be released. No RPC reaches that server, so only the transfer's timeout
+   * unblocks it.
+   */
   | 'stalled-install'
+  /** Corruption stops the target of a final transfer or `addVoter` call. */
   | 'target-lost'
+  /** A client's last membership change removes or demotes the target of a final transfer. */
   | 'target-not-voter'
+  /** Only the leader keeps an interrupted restore, because it had to store the snapshot first. */
   | 'unreadable-sink';
 
 /** Counts the exemptions of a run or a search, to reveal a check that is rarely enforced. */
