@@ -1,3 +1,5 @@
+// Omitting the Node.js-only exports would produce an unhelpful bundler error. It would also make
+// the types wrong, because TypeScript ignores the "browser" condition.
 /**
  * The browser build of the subpaths that depend on Node.js. Bundlers select it through the
  * "browser" condition of `exports` in package.json. Portable exports are the same code as in

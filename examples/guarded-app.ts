@@ -22,6 +22,7 @@ export function guardedApp(names: readonly string[] = []): FastifyInstance {
   app.server.maxConnections = MAX_CONNECTIONS;
   // Node.js accepts one connection per event loop turn, so busy clients can starve new ones. Hold
   // requests until a whole turn has passed without a new connection.
+  // Limiting the requests per turn would work too, but halves the leader's throughput.
   let newConnections = 0;
   app.server.on('connection', () => {
     newConnections += 1;

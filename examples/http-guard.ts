@@ -1,7 +1,11 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 
-/** Keep the open file limit well above this, so that clients cannot starve Raft and its stores. */
+/**
+ * Keep the open file limit well above this, so that clients cannot starve Raft and its stores.
+ * Limits that bound a hostile client's memory use would also drop ordinary clients, so defending
+ * against pipelined requests and tiny chunks is left to a proxy.
+ */
 export const MAX_CONNECTIONS = 2048;
 
 /** Parses and normalizes `host` or `host:port`. */

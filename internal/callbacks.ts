@@ -7,6 +7,10 @@ import { isPromiseLike } from './deferred.ts';
 /**
  * Handles the rejection of a callback that is not awaited. Does nothing unless `result` is a promise.
  *
+ * Awaiting a logger or meter would let it stall the node. Validators and codecs must be synchronous
+ * instead, or a later `apply()` could overtake an earlier one. Clocks and connections are called
+ * too often to wrap, so they are checked once for `async` methods.
+ *
  * @param onError receives the rejection reason and must not throw; by default the reason is dropped
  */
 export function catchRejection(result: unknown, onError?: (reason: unknown) => void): void {

@@ -93,6 +93,8 @@ export class Channel<T> implements AsyncIterable<T> {
     return true;
   }
 
+  // Unlike the cases of a `select`, receives that share a signal are not mutually exclusive,
+  // because unrelated loops often share a shutdown signal.
   /**
    * Resolves with the next value, or `{ done: true }` once the channel is closed and empty. Go:
    * `<-ch`, or with a signal, a `select` on `<-ch` and `<-ctx.Done()`.

@@ -99,6 +99,8 @@ function oldGenerationBytes(): number {
  * With a large heap it allocates three times as much, to prevent a series of full collections, each
  * of which can outlast the leader's lease. With two million live objects and commands of 4 or
  * 64 KiB, that doubles the throughput. With a small heap, it would cost about 15%.
+ *
+ * Remove this workaround when Node.js can read from sockets into existing buffers.
  */
 export function fillYoungHeap(bufferBytes: number): void {
   if (ballast !== null) return;

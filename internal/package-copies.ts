@@ -11,7 +11,11 @@ export function sharedByCopies<T extends object>(name: string, initial: T): T {
   return Reflect.get(globalThis, key) ?? initial;
 }
 
-/** Creates the error for a component that works only with the copy of quorate that created it. */
+/**
+ * Creates the error for a component that works only with the copy of quorate that created it. A
+ * second copy is not an error in itself, because stores, observers and `newWorkerFSM` work across
+ * copies. A `withSnapshotWorker` FSM and a built-in transport do not.
+ */
 export function otherCopyError(name: string): Error {
   return invalidArgument(
     `${name} was created by another copy of quorate. Run "npm ls quorate" to find the copies, ` +

@@ -33,6 +33,8 @@ export interface TimeoutOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+// A separate signal parameter would be in a different position in each method. Go treats a negative
+// timeout as "no limit", the opposite of what a caller with an expired deadline wants.
 /**
  * Limits how long a call waits: a number of milliseconds (0 for no limit, as in Go), an
  * `AbortSignal`, or an object with both. A negative number or an unknown key throws

@@ -68,6 +68,10 @@ async function identityOf(directory: string): Promise<string> {
  * Restricts a directory to one writing process. Uses a file lock, plus an owner ID that is checked
  * on every write. If the lock is lost, the last process to open the directory wins, and the previous
  * owner stops.
+ *
+ * LMDB's own `fcntl` locks are not enough, because the kernel releases them when the process closes
+ * any descriptor for the file. The ID cannot stop a process that is paused between a check and a
+ * write.
  */
 export class DirectoryLock {
   readonly path: string;

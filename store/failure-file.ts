@@ -98,7 +98,11 @@ export async function recordStartupFailure(directory: string, error: unknown): P
   await Promise.allSettled([file?.close(), lock?.release()]);
 }
 
-/** The {@link DiskReport} of a store in a directory. */
+/**
+ * The {@link DiskReport} of a store in a directory. Only a starting node clears the failure, after
+ * copying it into its status. CLI subcommands leave it unchanged. A killed process cannot record a
+ * reason, so the file also lists the startups.
+ */
 export class FailureFile implements DiskReport {
   readonly #directory: string;
   readonly #file: FileHandle;

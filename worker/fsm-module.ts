@@ -19,6 +19,10 @@ const LOADER_ERROR_CODES = [
   'ERR_UNSUPPORTED_DIR_IMPORT',
 ];
 
+/**
+ * Points to a loader module that the user can add. Registering tsx automatically would change how
+ * the application loads all its modules, depending on what happens to be installed.
+ */
 function rethrowWithRemedy(thrown: unknown): never {
   const { name, code } = Object(thrown);
   if (name !== 'SyntaxError' && !LOADER_ERROR_CODES.includes(code)) throw thrown;

@@ -49,7 +49,14 @@ function readUsedBytes(): number {
   return 1024 * Number(/^RssAnon:\s*(\d+) kB/m.exec(readText('/proc/self/status'))?.[1] ?? 0);
 }
 
-/** Calls `stop` if the process nears its memory limit before `build` settles. */
+/**
+ * Calls `stop` if the process nears its memory limit before `build` settles.
+ *
+ * This is a best effort, and needs no further mechanisms: only the documented budgets, which peak
+ * at 83%, are a promise. One uninterruptible call can still exceed the limit. The node cannot
+ * predict whether a build will fit, because it cannot tell the state from the application's other
+ * memory. A heap limit would exclude buffers, and exceeding it can abort the process.
+ */
 export async function watchMemory<T>(
   build: Promise<T>,
   stop: (reason: Error) => unknown,

@@ -16,6 +16,9 @@ class Phase {
  * Gives tasks exclusive access to an FSM. Commands and calls wait in separate lanes, which take
  * turns, so that a backlog in one lane does not starve the other. A turn lasts one time slice, plus
  * the time by which the other lane has just overrun its own turn.
+ *
+ * Two backlogs thus share the time equally. Matching the whole previous turn would let the turns
+ * grow without bound. An empty lane forfeits its turn, so the thread never idles while work waits.
  */
 export class TurnQueue {
   readonly #clock: Clock;

@@ -41,6 +41,13 @@ function isExplainedBySnapshots(code: string, { loss, hasSnapshot }: SnapshotSta
   return code === 'ERR_STARTUP' && !hasSnapshot;
 }
 
+/**
+ * Rejects a directory whose last run failed with a data error, even if the cause has been fixed,
+ * because the CLI has no state machine and cannot find its database. A successful startup clears
+ * the record, and needs no quorum. A database that was lost since then fails the next startup,
+ * before the recovery changes anything. Only a copy may try a fix for `restore`: a member with an
+ * unproven fix could become the leader, and send an incomplete snapshot to an intact server.
+ */
 async function checkLastRun(
   directory: string,
   fault: SnapshotState | null,

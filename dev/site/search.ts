@@ -130,7 +130,10 @@ function indexConstant(
   return index.searchResults.push(result) - 1;
 }
 
-/** Pins each Go name to its counterpart. A member is pinned as both `Raft.Apply` and `Apply`. */
+/**
+ * Pins each Go name to its counterpart. A member is pinned as both `Raft.Apply` and `Apply`. Names
+ * such as `Log` are also common words, so weights that rank them first would bury the guides.
+ */
 export function pinGoNames(
   index: IndexEvent,
   goNames: GoNames,

@@ -1,6 +1,10 @@
 /**
  * Reads and writes the data of hashicorp/go-msgpack. Copy this file into your service.
  * See docs/migration/go-encoding.md.
+ *
+ * It is not part of the API, because only your application knows which Go strings hold text, bytes
+ * or times. The library's `rawStrings` and `useBigInt64` options are not enough: it would still
+ * write `Date.now()` as a float and a `Map` as an empty map.
  */
 
 import { randomUUID } from 'node:crypto';

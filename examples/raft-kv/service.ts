@@ -50,7 +50,11 @@ export function statusOf({ raft, fsm }: Service) {
   return { id, raftAddress, clusterID, lastIndex, leader: isCurrent ? leader : null };
 }
 
-/** Keeps the leader's HTTP address in the FSM until the node stops. Only `GET /status` needs it. */
+/**
+ * Keeps the leader's HTTP address in the FSM until the node stops. Only `GET /status` needs it.
+ * Asking the servers in `--join` would make that route wait for a frozen leader, and the list may
+ * not include the leader.
+ */
 export async function publishLeader({ raft, fsm, self }: Service): Promise<void> {
   while (raft.state() !== RaftState.Shutdown) {
     const leader = { ...self, clusterID: raft.clusterID() };

@@ -114,7 +114,11 @@ function windowsCalls(koffi: Koffi): SystemCalls {
 
 let loaded: SystemCalls | undefined;
 
-/** Loads koffi on first use, so that no import of this package loads native code. */
+/**
+ * Loads koffi on first use, so that no import of this package loads native code. Node.js has
+ * neither file locks nor `fcntl`, and reopening LMDB's descriptor from JavaScript would race with
+ * other threads. Only a child that another thread starts during the open inherits it.
+ */
 export async function loadSystemCalls(): Promise<SystemCalls> {
   if (loaded !== undefined) return loaded;
   try {

@@ -80,7 +80,10 @@ function toSerializableFields(logger: PinoLogger, fields: LogFields, isJSON: boo
   return Object.fromEntries(entries);
 }
 
-/** Parses a line of pino's output, to which serializers and redaction have been applied. */
+/**
+ * Parses a line of pino's output, to which serializers and redaction have been applied. Formatting
+ * the logged values directly would be faster, but would bypass both.
+ */
 function parsePinoLine(line: string, time: Date): LogRecord {
   const parsed: Record<string, unknown> = JSON.parse(line);
   const { level, name = '', msg = '', [FIELDS_KEY]: fields, ...bindings } = parsed;

@@ -29,6 +29,9 @@ function formatDropWarning(droppedCount: number, isJSON: boolean): string {
  * Writes log lines to a sink that may fill up, such as a pipe with a stalled reader. Writes are
  * synchronous while the sink has space. Otherwise lines are held in a bounded buffer and retried;
  * on overflow, the oldest are replaced by a warning with their count.
+ *
+ * `pino.destination` does not tolerate a stalled reader: it either blocks the event loop, or hangs
+ * `process.exit()`, so that a supervisor never restarts a failed node.
  */
 export class LineQueue {
   readonly #sink: ByteSink;

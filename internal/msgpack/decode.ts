@@ -16,6 +16,9 @@ const TIMESTAMP_EXTENSION = 0xff;
  * Decodes values from bytes that a {@link Scanner} found complete. Accepts all forms that Go's
  * decoder accepts: any width of number, any form of string. Only the result of `encoded` shares
  * memory with the input.
+ *
+ * A library would not do: hashicorp/raft encodes bytes in a legacy format that JavaScript libraries
+ * decode as text, and its messages have no length prefix, so reading must resume in mid-message.
  */
 export class Decoder {
   readonly #bytes: Uint8Array;

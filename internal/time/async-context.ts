@@ -9,6 +9,9 @@ export type RunInContext = <T>(work: () => T) => T;
  * A loop that serves many requests would otherwise inherit the context of the request that woke it,
  * and pass that context to user callbacks, timers and sockets. Such a loop captures a context when
  * it is constructed and enters it whenever it wakes.
+ *
+ * Preserving each caller's context would add a cost per entry, and would let a state machine depend
+ * on values that followers do not have. Node.js has no API for entering an empty context.
  */
 export function captureAsyncContext(): RunInContext {
   if (asyncHooks === undefined) return (work) => work();

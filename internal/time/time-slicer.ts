@@ -65,7 +65,11 @@ export async function* timeSliced<T>(
   }
 }
 
-/** Gives the snapshots and restores of an FSM the clock and shutdown signal of its node. */
+/**
+ * Gives the snapshots and restores of an FSM the clock and shutdown signal of its node. Slices are
+ * measured in time, because the cost of an item depends on user code. An FSM inside a wrapper uses
+ * the system clock, and notices a shutdown only when a read or write fails.
+ */
 export class TimeSlicer {
   /** Set when a node starts, before it restores a snapshot. */
   clock: SliceClock;

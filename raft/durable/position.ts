@@ -8,7 +8,8 @@ const NO_BYTES = new Uint8Array();
 
 /**
  * Returns the position after an entry. Indexes and terms repeat across clusters, so the position
- * also includes the entry's timestamp and a checksum of its data.
+ * also includes the entry's timestamp and a checksum of its data. A cluster ID would not work,
+ * because Go-led clusters have none and a recovery changes it.
  *
  * @param machine the state machine's name, to distinguish machines that share a replica's log
  */

@@ -71,6 +71,9 @@ export interface Log {
   readonly appendedAt: Timestamp;
 }
 
+// `FSM.apply` is declared with `Log`, because narrowing it would break wrappers and tests that pass
+// a `Log`, and an overload would not narrow an inferred parameter. TypeScript compares method
+// parameters in both directions, so an implementation can declare this type instead.
 /**
  * A {@link Log} as a state machine receives it. Declare the parameter of `apply` or `applyBatch`
  * with this type to use `data` without a null check. Go: `Log`.

@@ -16,6 +16,8 @@ import {
  *
  * Never throws, because the command has already been applied. If a getter throws, returns the
  * original value.
+ *
+ * `structuredClone` would lose an error's class and `code`.
  */
 export function copyValue<T>(value: T): T {
   if (typeof value !== 'object' || value === null) return value;

@@ -219,6 +219,9 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
    * store whose wrapper hides this method. Opening the store must not, because another program may
    * open it while a node is writing a snapshot.
    *
+   * Go never deletes them, although they can fill the disk. A starting node may, because it holds
+   * its log store's lock.
+   *
    * @internal
    */
   removeLeftovers(): Promise<void> {

@@ -31,6 +31,10 @@ const lookupKeyView = new DataView(lookupKey.buffer);
  *
  * The caller must let each write settle before it starts the next, and must not write again after a
  * failure.
+ *
+ * One key per entry would cost a buffer, a checksum call and two B-tree operations per entry, and
+ * up to twice the disk space. In exchange, corruption affects a whole block. Every write stores 16
+ * bytes per range in the summary, but a Raft log has a gap only where a snapshot was installed.
  */
 export class BlockLog {
   readonly #environment: LMDBEnvironment;

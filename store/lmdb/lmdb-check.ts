@@ -2,6 +2,9 @@
  * Checks a data file before LMDB opens it, because LMDB trusts the file and would crash the
  * process. Every condition here must hold after each transaction that LMDB commits, or a healthy
  * store would not open. `healthy-stores.slow.test.ts` tests that.
+ *
+ * LMDB also treats a corrupt key or database name as missing, so a node could start without its
+ * vote. This is a second implementation of its format, so derive each condition from `mdb.c`.
  */
 import { PageSet } from '../../internal/files/page-set.ts';
 import { LockedByOtherProcessError, RaftError } from '../../internal/raft-error.ts';

@@ -50,7 +50,10 @@ export interface Batch {
   readonly tracked: readonly number[];
 }
 
-/** Encodes consecutive entries, starting at index `first`, as a block of `sizeBytes` bytes. */
+/**
+ * Encodes consecutive entries, starting at index `first`, as a block of `sizeBytes` bytes. Each
+ * block gets a new buffer, because a reused one would be tied to lmdb-js's write thread.
+ */
 function encodeBlock(first: number, logs: readonly Log[], sizeBytes: number): KeyedRecord {
   const last = first + (logs.length - 1);
   const bytes = allocate(KEY_BYTES + sizeBytes);

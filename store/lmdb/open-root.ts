@@ -23,7 +23,9 @@ const SETTINGS = {
 
 /**
  * Replaces `batch` by one that is durable on every platform and never hangs, and makes `close` wait
- * for it. Every write must go through this `batch`, one at a time.
+ * for it. Every write must go through this `batch`, one at a time. On Windows, LMDB writes both the
+ * data and the meta page through and never flushes. The extra flush makes an acknowledged commit
+ * durable, but lmdb-js cannot flush between the two writes.
  */
 function guardCommits<V, K extends Key>(root: RootDatabase<V, K>): void {
   const batch = root.batch.bind(root);

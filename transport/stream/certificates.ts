@@ -168,6 +168,9 @@ function findPresentedSigner(
  *
  * Only the certificates that a handshake verifies count. Like OpenSSL, this prefers a configured CA
  * to a presented one, and ignores the presented ones once it has reached a configured CA.
+ *
+ * A cross-signed certificate left over from a CA rotation therefore causes no expiry warning, even
+ * if a peer with different CAs needs it.
  */
 export function parseChain(cert: string, caPEM: string): Chain {
   const own = new X509Certificate(cert);

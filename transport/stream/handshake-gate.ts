@@ -207,6 +207,9 @@ class GatedStream extends Duplex implements Handshake {
  * bytes that TLS reads from each client, and its {@link HandshakeScheduler} limits the number of
  * handshakes and their CPU time. The gate's callbacks replace the server's `secureConnection` and
  * `tlsClientError` events.
+ *
+ * It does not stop an attacker, and should not grow to inspect certificates: the port needs a
+ * firewall instead (SECURITY.md#denial-of-service-on-a-tls-port).
  */
 export class HandshakeGate {
   readonly #scheduler: HandshakeScheduler;

@@ -54,6 +54,9 @@ async function isDeletedFromDNS(name: string): Promise<boolean> {
  * process has two such threads by default. Dials therefore take turns on one thread. The spare one
  * serves prefetches, and the dials that have no address to fall back on. A name that was slow does
  * not take it while the first is busy. `host-lookup.test.ts` lists the requirements.
+ *
+ * Dials go oldest first, because any priority could starve the refresh that finds a moved server. A
+ * cached name may not use the spare thread, because a dead member looks like one that has moved.
  */
 export class HostLookup {
   readonly #system: SystemLookup;

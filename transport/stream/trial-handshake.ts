@@ -44,7 +44,8 @@ function finishWrite(socket: tls.TLSSocket): boolean {
 
 /**
  * Runs a mutual handshake in memory, so that OpenSSL verifies a certificate both as a server's and
- * as a client's. It is synchronous, because `setCredentials` is.
+ * as a client's. It is synchronous, because `setCredentials` is. Node.js has no API to verify a
+ * chain.
  */
 export function runTrialHandshake(
   clientContext: tls.SecureContextOptions,

@@ -188,6 +188,9 @@ class InboundConnection implements StreamHandler, LimitedConnection {
    * Tells the client that a request is still arriving, or that large ones are still being handled.
    * The client cannot find out otherwise: socket buffers hide how much has arrived, and a ping would
    * wait behind the request.
+   *
+   * With a fixed timeout, a large command on a slow link would be resent forever, and each resend
+   * would append another copy. A timeout that only grew with the size would hide a dead connection.
    */
   #scheduleProgress(): void {
     if (this.#isClosed || this.#progressTimer !== null) return;

@@ -95,7 +95,10 @@ async function takeSnapshot(target: AdminTarget, index: number | null): Promise<
   if (error !== null) throw error;
 }
 
-/** Creates the handlers for `quorate backup`. */
+/**
+ * Creates the handlers for `quorate backup`. The CLI builds the archive, because these handlers
+ * must run without `node:zlib`.
+ */
 export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[] {
   return [
     createHandler(BARRIER, async (clusterID) => {

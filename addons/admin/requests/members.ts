@@ -30,7 +30,12 @@ import { readServer } from './status.ts';
 /** How long a change may wait in the leader's queue. */
 export const ENQUEUE_TIMEOUT_MS = 10_000;
 
-/** The cluster state that the operator saw. The leader rejects the request if it has changed. */
+/**
+ * The cluster state that the operator saw. The leader rejects the request if it has changed.
+ * Because it includes the term, a queued change cannot take effect once a later leader has
+ * committed an entry. After a lost response, the CLI can then be certain that the change was not
+ * made.
+ */
 export type ExpectedClusterState = Pick<AdminStatus, 'clusterID' | 'term' | 'configurationIndex'>;
 
 /** A single-server membership change. */

@@ -248,6 +248,9 @@ async function convert(source: GoDirectory, to: string, report: Report, flags: I
 /**
  * Converts the data directory of a stopped Go server: `to`/raft for the named store, and
  * `to`/snapshots. Never modifies `from`. The result is renamed into place once complete and synced.
+ * It is stricter than Go, and rejects any corruption that could silently lose an acknowledged
+ * write: a corrupt BoltDB meta page, a missing final segment, or a corrupt write before an intact
+ * one.
  *
  * @throws CorruptSourceError; NotADataDirectory if `from` is in use or is not a single Go server's
  *   directory, if its snapshots are not found or are not regular files, if the newest one is empty

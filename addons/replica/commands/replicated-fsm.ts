@@ -157,7 +157,11 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     return data;
   }
 
-  /** Validates against the sender's version, because this leader may still be replaying its log. */
+  /**
+   * Validates against the sender's version, because this leader may still be replaying its log. The
+   * command is decoded again when it is applied. Caching it would keep every decoded command on the
+   * heap until it commits.
+   */
   checkCommand(data: Uint8Array | null): void {
     if (!isReplicaEntry(data)) {
       const text = 'submit commands to a replica with replica.apply(), not raft.apply()';

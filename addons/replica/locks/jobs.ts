@@ -176,7 +176,13 @@ export class Jobs {
     this.#isCheckpointing = false;
   }
 
-  /** Records an empty job. Its lock is shared, so a crashed holder does not block other callers. */
+  /**
+   * Records an empty job. Its lock is shared, so a crashed holder does not block other callers.
+   *
+   * The clock advances only with a record, so that an idle cluster's log does not grow. A dedicated
+   * command would save a lock request, but would be a permanent part of the format. The leader
+   * cannot do this whenever a process starts, because that process's record can arrive first.
+   */
   async #advanceJobClock(ttlMs?: number): Promise<void> {
     const { nextTick } = this.#locks.table.jobs.time;
     const call = parseLockCall(KEEP_PREFIX, String(nextTick), { ttl: ttlMs, mode: 'shared' });

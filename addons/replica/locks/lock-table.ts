@@ -95,6 +95,10 @@ export function isKeptInBackup(item: unknown): boolean {
 /**
  * The replicated lock state: a queue per lock name, and the leases that keep requests alive. The
  * entry that releases a lock also grants it to the next request.
+ *
+ * If waiters retried after every release instead, each handover would cost one entry per waiter,
+ * and the leader's process would usually win. Lock commands go through the client session, so a
+ * release is ordered after the writes made under the lock. Only renewals may overtake.
  */
 export class LockTable
   extends BuiltInMachine

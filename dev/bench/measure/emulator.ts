@@ -25,7 +25,11 @@ interface Emulator {
   close(): Promise<void>;
 }
 
-/** Builds the emulator from its Go source. */
+/**
+ * Builds the emulator from its Go source. Node.js timers are too coarse for the delays, and Go's
+ * FUSE library needs no C headers. The disk delay sits below a real file system, so every store
+ * pays for each flush that it causes.
+ */
 export function buildEmulator(): void {
   execFileSync('go', ['build', '-trimpath', '-o', PROGRAM, '.'], { cwd: MODULE, stdio: 'inherit' });
 }

@@ -14,6 +14,11 @@ import { lastEntryOf, lastIndexOf, type NodeState } from '../node-state.ts';
  * Returns true if this server started empty and may still lack entries that were committed before
  * it joined. An entry of the guard's term proves that it has those of all earlier terms (§5.4.3),
  * and the guard's commit index covers that term itself.
+ *
+ * Waiting for a commit in that term instead could leave the cluster without a leader forever: this
+ * server may have the longest log, and then votes for nobody else. With this rule, some unguarded
+ * server is always as up to date. The cost is that an empty voter is no spare until it catches up,
+ * so the cluster may have to wait for a failed leader to return.
  */
 export function isReplaying(node: NodeState): boolean {
   const { campaignGuard: guard, admitted } = node;

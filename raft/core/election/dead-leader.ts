@@ -33,7 +33,13 @@ const STAGGER_MS = 50;
 /** After a false alarm, no leader is declared dead for this many heartbeat timeouts. */
 const FALSE_ALARM_TIMEOUTS = 10;
 
-/** Starts the silence timer if the peer whose connections all closed is the leader. */
+/**
+ * Starts the silence timer if the peer whose connections all closed is the leader.
+ *
+ * The operating system closes a dead process's connections. Watching those that the leader opened
+ * needs no extra connection, and also works with a Go leader. With `maxPool: 0` or a slow disk,
+ * failover may still have to wait for the heartbeat timeout.
+ */
 export const onDisconnected: Handler<'disconnected'> = (node, { peer }, _now, out) => {
   const leader = { id: node.leaderID, address: node.leaderAddress };
   if (node.role !== RaftState.Follower || !node.config.preVote) return;

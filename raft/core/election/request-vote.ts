@@ -46,6 +46,8 @@ function isVoteFor(vote: Vote, { id, encoded }: Candidate): boolean {
  * which this server was admitted. A paused server may hold a stale configuration in which our ID,
  * with a disk that has since been lost, is still a voter. It lacks the admission entry, so it
  * cannot win our vote while we catch up.
+ *
+ * Refusing all votes instead could leave the cluster without a leader to catch up from.
  */
 function requiredEntryOf(node: NodeState): { readonly index: number; readonly term: number } {
   const last = lastEntryOf(node);

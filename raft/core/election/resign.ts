@@ -35,6 +35,10 @@ export const onDiskStalled: PeerHandler<'diskStalled'> = (node, { leadership }, 
  * Handles a failure to read entries or a snapshot for a follower. If failures continue until the
  * backoff reaches its cap (about ten seconds), steps down so that a voter with readable data can
  * lead.
+ *
+ * The node stops only for corrupt or missing data. Other errors may affect every server, as a bug
+ * in `snapshot()` does, and stopping would take down each new leader in turn. A sole voter neither
+ * stops nor steps down, because it may hold the last copy of the state.
  */
 export const onReadFailed: PeerHandler<'readFailed'> = (node, { peer }, out) => {
   peer.readFailures += 1;

@@ -47,6 +47,9 @@ export function startQuorumCheck(
  * Returns null once a majority of the remaining voters could commit the change, and an error until
  * then. A voter counts if it has replied and has accepted an entry of this term. A reply alone is
  * not enough: a voter that diverged in an interrupted restore accepts heartbeats, but no entries.
+ *
+ * Such a voter looks like one that is far behind, so the removal also fails if it needs a voter
+ * that is still catching up. Accepting it would block all writes until that voter had caught up.
  */
 export function removalQuorumError(
   node: NodeState,

@@ -59,6 +59,9 @@ export class Commitment {
    * voter before that entry, and remain a voter after it. With one or two voters, every quorum then
    * contains `server`, so no leader can be elected without the entry. Later entries need a quorum
    * of the new configuration as usual (invariant 39: only a sole voter commits a change alone).
+   *
+   * This would also be safe for a checked `addVoter`. That call still waits for the new voter, so
+   * that its success shows that the enlarged cluster can commit.
    */
   commitAlone(server: ServerID, index: number): void {
     this.#soleVoter = { server, index };

@@ -55,6 +55,9 @@ export const FORMER_MEMBERS = stableRecord<readonly FormerMember[]>(
  * stable store. Snapshots have no field for it, so leaders repeat it in no-op payloads, which Go
  * ignores. Log truncation does not affect the list: a server whose removal was rolled back was
  * still a member.
+ *
+ * Go panics on an unknown entry type. Sending a snapshot to every unknown server would avoid the
+ * list, but one wrong address would then erase a server in another cluster.
  */
 export class FormerMembers {
   /** True when the stable store has an older list. */

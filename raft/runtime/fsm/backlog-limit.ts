@@ -14,6 +14,8 @@ const MAX_RAISES = 3;
  * requests, each of which waits for the FSM. When the leader falls silent, the follower therefore
  * raises the limit by one full pipeline. The limit stays raised until the FSM has caught up, or the
  * new leader's first write would wait for all of those requests instead.
+ *
+ * Without any limit, a new leader would have to apply an unbounded backlog before its first write.
  */
 export class BacklogLimit {
   readonly #context: NodeContext;

@@ -67,6 +67,9 @@ class Batch<T> implements Waiter, Abortable {
  * Coalesces concurrent calls: all calls until the end of the current microtask queue share one
  * request to the core, and its result. Later calls make a new request, because the core may already
  * have handled the first. Once the turn's budget is used up, the request waits for the next turn.
+ *
+ * The window is shorter than the event loop turn that batches commands. With a longer one, the
+ * simulator would no longer catch a leader that serves reads without confirming a majority.
  */
 export class CoalescedRequest<T> {
   readonly #context: RequestContext;

@@ -5,7 +5,8 @@ import type { NodeContext } from '../shared/context.ts';
 
 /**
  * The timers that the core sets. Peer and lease timers are handled immediately; the others are
- * queued for the main loop.
+ * queued for the main loop. A timer starts as soon as its handler returns, without waiting for the
+ * handler's writes, so that a slow disk cannot delay an election.
  */
 export class NodeTimers {
   readonly #context: NodeContext;

@@ -8,7 +8,9 @@ export const LATE_CALL_GRACE_MS = 1000;
 
 /**
  * Records the reads and writes that one FSM makes after its `restore` or `persist` has returned.
- * Its state or its snapshots are then partial, so no later snapshot may replace an intact one.
+ * Its state or its snapshots are then partial, so no later snapshot may replace an intact one. An
+ * empty snapshot is valid, and so is a `restore` that leaves bytes unread. Only a later call proves
+ * that an `await` is missing.
  */
 export class LateCalls {
   readonly #clock: Clock;

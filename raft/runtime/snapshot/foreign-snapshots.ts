@@ -41,7 +41,11 @@ function mayStartLineage(meta: SnapshotMeta): boolean {
   );
 }
 
-/** A snapshot without a cluster ID counts as the server's own, because Go writes none. */
+/**
+ * A snapshot without a cluster ID counts as the server's own, because Go writes none. A recovery
+ * changes the cluster ID, so only the lineage is compared. That cannot tell apart two clusters that
+ * were recovered without an ID.
+ */
 function isOwn(meta: SnapshotMeta, owner: Owner): boolean {
   const { clusterID = '', configuration, index } = meta;
   if (clusterID === '' || lineageOf(clusterID) === lineageOf(owner.clusterID)) return true;

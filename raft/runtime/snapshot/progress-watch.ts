@@ -14,7 +14,10 @@ const STUCK =
   'docs/operations/troubleshooting.md#snapshots-fail';
 const BLOCKING_CALL = 'snapshot store call, with commands paused';
 
-/** Logs a warning each time a snapshot stops making progress. It never cancels the snapshot. */
+/**
+ * Logs a warning each time a snapshot stops making progress. It never cancels the snapshot. An FSM
+ * never has two snapshots open, so the node could not start another anyway.
+ */
 export class ProgressWatch {
   readonly #watchdog: Watchdog;
   #isBlockingCommands = false;

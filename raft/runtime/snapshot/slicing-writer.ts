@@ -11,7 +11,9 @@ export const CHECKED_BYTES = 32 * SLICE_BYTES;
 
 /**
  * Passes an FSM's writes to a sink in order, and slices large chunks. A sink copies what it
- * receives, and a large chunk may be the whole state, which might not fit in memory twice.
+ * receives, and a large chunk may be the whole state, which might not fit in memory twice. Slices
+ * also tell a slow disk from a stalled one. A checksum taken at the call catches a `persist` that
+ * refills its buffer without awaiting. It costs 0.5 s per GiB, hence {@link CHECKED_BYTES}.
  */
 export class SlicingWriter {
   readonly #write: (chunk: Uint8Array) => Promise<number>;

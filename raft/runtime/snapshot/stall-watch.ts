@@ -6,7 +6,8 @@ const TICK_MS = 25;
 
 /**
  * Measures the longest event loop stall during a `persist`, except while it waits for the sink.
- * Unlike a `BlockStopwatch`, it sees the work that follows any `await`, but cannot prove whose it is.
+ * Unlike a `BlockStopwatch`, it sees the work that follows any `await`, but cannot prove whose it
+ * is. Exact attribution would need async hooks, which slow every promise in the process.
  */
 export class StallWatch {
   readonly #clock: Clock;

@@ -94,6 +94,10 @@ export class UserMachines<F extends FSM> {
    * Restores the initial state over a stopped server's last state, as `raft.restore()` would with a
    * backup of a new cluster. The result must be the same as in a new state machine. It may differ
    * from the snapshot, because `restore` can keep the index from `reader.meta`.
+   *
+   * Short runs rarely install a snapshot over other keys, so a `restore` that merges would pass.
+   * This runs after the shutdown, so that no call overlaps, and not in `settle()`, whose callers
+   * still read their state machines.
    */
   async restoreLastThenInitial(
     id: ServerID,

@@ -49,7 +49,9 @@ function hasKnownReplyAddress(
 
 /**
  * Handles a serf query: rebroadcasts it, acknowledges it if requested, and responds if it is one of
- * serf's internal queries. `_serf_ping` needs only the ack.
+ * serf's internal queries. `_serf_ping` needs only the ack. serf responds to whichever address a
+ * query specifies, so one packet could make a whole pool send traffic to a victim. Here, a
+ * non-member gets a response only to a name conflict query.
  *
  * @param bytes the encoded query, as received
  */

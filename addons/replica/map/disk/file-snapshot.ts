@@ -42,6 +42,8 @@ interface Source {
  * A point-in-time view of a file's records. A long read transaction would stop LMDB from reusing
  * pages, and its file never shrinks. This class instead reads the live file and uses copy-on-write:
  * before a write changes an unread record, the old value is saved to a scratch file.
+ *
+ * A copy of the file would be a second snapshot format, which an in-memory map could not read.
  */
 export class FileSnapshot {
   readonly #source: Source;
