@@ -117,14 +117,6 @@ export const KEYWORDS: Readonly<Record<string, string>> = {
   "Import a Go server's data": 'move migrate boltdb files',
 };
 
-/** The search result titles of some questions. TypeDoc favors a title that equals the query. */
-export const RESULT_TITLES: Readonly<Record<string, string>> = {
-  'What cluster size do I need?': 'Cluster size',
-  'Does a rolling restart cause downtime?': 'Rolling restart',
-  'Why is there no leader, or why is it flapping?': 'No leader',
-  'Can a slow command cause an election?': 'Slow apply',
-};
-
 /** Assigns each item to the first matching group, ordered by the group's patterns. */
 export function arrange<T>(
   groups: Groups,

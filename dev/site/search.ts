@@ -7,7 +7,7 @@ import {
   type RouterTarget,
   Slugger,
 } from 'typedoc';
-import { KEYWORDS, RESULT_TITLES } from './contents.ts';
+import { KEYWORDS } from './contents.ts';
 import type { GoNames } from './go-names.ts';
 import type { Guide } from './guides.ts';
 import { ROW_NAME } from './links.ts';
@@ -37,17 +37,6 @@ export function sections(markdown: string): SearchTarget[] {
     const text = markdown.slice(index, headings[at + 1]?.index);
     return { title, anchor: slugger.slug(title), text };
   });
-}
-
-/**
- * Shortens "How do I add a node?" to "Add a node". TypeDoc ranks a result up to ten times higher if
- * its title starts with the query, and readers search for the task rather than the whole question.
- */
-function resultTitle(heading: string): string {
-  return (RESULT_TITLES[heading] ?? heading).replace(
-    /^How do I (.)(.*)\?$/,
-    (_, initial: string, rest: string) => initial.toUpperCase() + rest,
-  );
 }
 
 /**
@@ -87,7 +76,7 @@ export function extendSearch(
     page.relevanceBoost = 3;
     add(page, { document: top?.text ?? text, ...headingField(page.name) });
     for (const target of [...others, ...namedRows(text)]) {
-      const result = new DocumentReflection(resultTitle(target.title), page, [], {});
+      const result = new DocumentReflection(target.title, page, [], {});
       result.relevanceBoost = 2;
       urls.set(result, `${url}#${target.anchor}`);
       add(result, {

@@ -51,27 +51,27 @@ it.each([
   ['CLI', 'reference/cli'],
   ['throughput', 'reference/benchmarks'],
   ['latency', 'reference/benchmarks'],
-  ['add a node', 'faq'],
-  ['remove a node', 'faq'],
-  ['replace a node', 'faq'],
-  ['learner', 'faq'],
-  ['single node', 'faq'],
-  ['change IP address', 'faq'],
-  ['find leader', 'faq'],
+  ['add a node', 'operations/membership'],
+  ['remove a node', 'operations/membership'],
+  ['replace a node', 'operations/membership'],
+  ['learner', 'operations/membership'],
+  ['single node', 'operations/membership'],
+  ['change IP address', 'operations/membership'],
+  ['find leader', 'operations/membership'],
   ['rolling upgrade', 'operations/upgrading'],
   ['clock skew', 'concepts/failure-modes'],
-  ['joint consensus', 'concepts/non-goals'],
-  ['leader priority', 'concepts/non-goals'],
+  ['joint consensus', 'concepts/alternatives'],
+  ['leader priority', 'concepts/alternatives'],
 ])('answers a search for "%s" with %s as the first result', async (phrase, expected) => {
   expect(await firstPage(phrase)).toBe(`docs/${expected}.html`);
 });
 
 it.each([
-  ['rolling restart', 'faq.html#does-a-rolling-restart-cause-downtime'],
-  ['cluster size', 'faq.html#what-cluster-size-do-i-need'],
+  ['rolling restart', 'operations/membership.html#rolling-restart'],
+  ['cluster size', 'operations/membership.html#cluster-size'],
   ['disk full', 'operations/troubleshooting.html#the-disk-is-full'],
-  ['no leader', 'faq.html#why-is-there-no-leader-or-why-is-it-flapping'],
-  ['slow apply', 'faq.html#can-a-slow-command-cause-an-election'],
+  ['no leader', 'concepts/overview.html#no-leader'],
+  ['slow apply', 'concepts/overview.html#slow-apply'],
 ])('answers a search for "%s" with the section %s', async (phrase, expected) => {
   expect(await firstResult(phrase)).toBe(`docs/${expected}`);
 });
@@ -142,12 +142,12 @@ it.each(['listen 127.0.0.1:7000', 'node:fs', 'quorate 2^53', 'quorate a~b c+d e\
   },
 );
 
-/** Opens the search dialog on a fresh copy of the FAQ, and types a query. */
+/** Opens the search dialog on a fresh copy of the membership page, and types a query. */
 async function typeQuery(query: string, width = 1366): Promise<void> {
   await page.setViewport({ width, height: 700 });
   onTestFinished(() => page.setViewport(null));
   await page.goto('about:blank');
-  await page.goto(`${siteURL}/docs/faq.html`);
+  await page.goto(`${siteURL}/docs/operations/membership.html`);
   await page.locator('#tsd-search-trigger').click();
   await page.type('#tsd-search-input', query);
 }
@@ -160,7 +160,7 @@ it('reports no results for punctuation alone', async () => {
 
 it.each([1366, 375])('closes the search over a result on the same page at %i px', async (width) => {
   await typeQuery('cluster size', width);
-  await page.locator('#tsd-search-results a[href$=what-cluster-size-do-i-need]').click();
+  await page.locator('#tsd-search-results a[href$=cluster-size]').click();
   await page.waitForSelector('#tsd-search:not([open])');
   await page.waitForFunction(`(() => {
     const heading = document.querySelector(':target');
