@@ -6,6 +6,7 @@ import { DEFAULT_MAX_COMMAND_BYTES, defaultConfig } from './config.ts';
 import type { Configuration, ServerID } from './configuration.ts';
 import type { StateSource } from './durable/open-state.ts';
 import { ErrRaftShutdown } from './errors.ts';
+import type { EntryFuture } from './future.ts';
 import { type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotIdentity, SnapshotMeta } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
@@ -42,6 +43,8 @@ export interface NodeAccess extends StateSource {
   readAtBarrier(reader: BarrierReader | null): void;
   /** True while the FSM has a snapshot open, so that a barrier reader would get no state. */
   isSnapshotOpen(): boolean;
+  /** Like `Raft.apply`, but keeps `copy`, which must come from `copyEntryData` and never change. */
+  applyCopy(copy: Uint8Array | null): EntryFuture;
   /** Appends a barrier tagged with `mark`; resolves with its index once applied. Leader only. */
   barrier(mark: Uint8Array | null): Promise<number>;
   /**
@@ -75,6 +78,10 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
       runner.fsm.barrierReads.setReader(reader);
     },
     isSnapshotOpen: () => runner.fsm.barrierReads.isBusy,
+    applyCopy(data) {
+      const entry = { type: LogType.LogCommand, data, extensions: null };
+      return runner.requests.propose(entry, NO_TIMEOUT, true);
+    },
     async barrier(extensions) {
       const future = runner.requests.propose(
         { type: LogType.LogBarrier, data: null, extensions },

@@ -1,8 +1,8 @@
 import type { ApplyFuture } from '../../index.ts';
-import { assert } from '../../internal/assert.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { copyEntryData } from '../../internal/slab.ts';
 import { runMicrotask } from '../../internal/time/microtask.ts';
-import { asError, SettableFuture } from '../../raft/internal.ts';
+import { asError } from '../../raft/internal.ts';
 import { decodeBody } from '../admin/requests/bodies.ts';
 import { type Caller, createHandler, type Handler } from '../admin/requests/request.ts';
 import { type CommandResult, decodeBatch, encodeResults, maxBatchBytes } from './batch-format.ts';
@@ -80,12 +80,13 @@ export class LeaderService {
   }
 
   /**
-   * Proposes a command. After a success, `done` runs inside the node's loop, before a later command
-   * can change the response: it must not throw, or call the node.
+   * Proposes a command that `copyEntryData` returned.
+   *
+   * After a success, `done` runs inside the node's loop, before a later command can change the
+   * response: it must not throw, or call the node.
    */
   propose(command: Uint8Array | null, done: (future: ApplyFuture, error: Error | null) => void) {
-    const future = this.#local.raft.apply(command);
-    assert(future instanceof SettableFuture, "expected the node's own future");
+    const future = this.#local.raft.access.applyCopy(command);
     this.#unfinished += 1;
     future.whenSettled(() => {
       this.#unfinished -= 1;
@@ -103,7 +104,7 @@ export class LeaderService {
     if (left === 0) return results;
     return new Promise((resolve) => {
       commands.forEach((command, position) => {
-        this.propose(command, (future, error) => {
+        this.propose(command && copyEntryData(command), (future, error) => {
           results[position] = resultOf(future, error);
           left -= 1;
           if (left === 0) resolve(results);

@@ -1,22 +1,26 @@
-import type { Clock } from '../../internal/time/clock.ts';
+import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import type { Write } from './write.ts';
 
-/** Writes that begin within this time share a timer, and may expire that much later. */
-const GROUP_MS = 1;
+/** The fraction of its timeout by which a write may expire late. */
+const SLACK = 0.002;
 
+/** The writes that share a timer. */
 interface Group {
   readonly timeoutMs: number;
+  /** When it stops taking writes. */
   readonly untilMs: number;
+  readonly timer: TimerHandle;
   readonly writes: Write[];
   readonly leave: () => void;
   unfinished: number;
 }
 
-/** Expires writes. A timer for each would add a tenth to the cost of a write on the leader. */
+/** Expires writes. Those that begin close together share a timer, to keep a write cheap. */
 export class WriteTimeouts {
   readonly #clock: Clock;
   readonly #expire: (writes: readonly Write[], timeoutMs: number) => void;
-  #newest: Group | null = null;
+  /** Keeps its timer even while it is empty, for the next writes. */
+  #open: Group | null = null;
 
   constructor(clock: Clock, expire: (writes: readonly Write[], timeoutMs: number) => void) {
     this.#clock = clock;
@@ -26,7 +30,7 @@ export class WriteTimeouts {
   /** Expires `write` after `timeoutMs`, unless it has ended by then. */
   watch(write: Write, timeoutMs: number): void {
     const nowMs = this.#clock.monotonicMs();
-    let group = this.#newest;
+    let group = this.#open;
     if (group?.timeoutMs !== timeoutMs || nowMs >= group.untilMs) {
       group = this.#begin(timeoutMs, nowMs);
     }
@@ -35,17 +39,28 @@ export class WriteTimeouts {
     write.onEnd = group.leave;
   }
 
+  /** Leaves no timer running once the watched writes have ended. */
+  release(): void {
+    if (this.#open?.unfinished === 0) this.#open.timer.cancel();
+    this.#open = null;
+  }
+
   #begin(timeoutMs: number, nowMs: number): Group {
+    this.release();
+    const slackMs = Math.ceil(SLACK * timeoutMs);
     const writes: Write[] = [];
-    const timer = this.#clock.setTimer(timeoutMs + GROUP_MS, () => this.#expire(writes, timeoutMs));
+    const timer = this.#clock.setTimer(timeoutMs + slackMs, () => {
+      if (this.#open === group) this.#open = null;
+      this.#expire(writes.splice(0), timeoutMs);
+    });
     const leave = (): void => {
       group.unfinished -= 1;
       if (group.unfinished > 0) return;
-      timer.cancel();
-      if (this.#newest === group) this.#newest = null;
+      writes.length = 0;
+      if (this.#open !== group) timer.cancel();
     };
-    const group = { timeoutMs, untilMs: nowMs + GROUP_MS, writes, leave, unfinished: 0 };
-    this.#newest = group;
+    const group = { timeoutMs, untilMs: nowMs + slackMs, timer, writes, leave, unfinished: 0 };
+    this.#open = group;
     return group;
   }
 }

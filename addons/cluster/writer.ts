@@ -69,6 +69,7 @@ export class Writer {
     };
     onAbort(local.closing, () => {
       this.#pause?.cancel();
+      this.#timeouts.release();
       this.#failWaiting(asError(local.closing.reason));
     });
   }

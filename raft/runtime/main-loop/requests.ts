@@ -68,8 +68,16 @@ export class Requests {
     return this.#main.isBacklogged;
   }
 
-  /** Proposes a log entry. Copies the bytes, so the caller may reuse its buffers. */
-  propose<Response>({ type, data, extensions }: Proposal, timeout: Timeout): EntryFuture<Response> {
+  /**
+   * Proposes a log entry. Copies the bytes, so the caller may reuse its buffers.
+   *
+   * @param isCopied true if `data` came from `copyEntryData`, and nothing will modify it
+   */
+  propose<Response>(
+    { type, data, extensions }: Proposal,
+    timeout: Timeout,
+    isCopied = false,
+  ): EntryFuture<Response> {
     this.#context.telemetry.record(type === LogType.LogBarrier ? 'raft.barrier' : 'raft.apply', 1);
     const { timeoutMs, signal } = parseTimeout(timeout);
     // A proposal waits for the end of the turn.
@@ -82,7 +90,7 @@ export class Requests {
     }
     if (!future.isSettled && !this.#rejectIfStoppedOrAborted(future, signal)) {
       const deadlineMs = this.#deadline(timeoutMs);
-      const ownData = data && copyEntryData(data);
+      const ownData = isCopied ? data : data && copyEntryData(data);
       const ownExtensions = extensions && pooledCopy(extensions);
       const proposal = new EntryProposal(type, ownData, ownExtensions, future, deadlineMs);
       this.#main.propose(proposal);
