@@ -246,7 +246,7 @@ const staleRead: Lesson = {
   id: 'old-read',
   title: 'Stale read',
   question: 'Can a deposed leader serve a stale read?',
-  seed: 3,
+  seed: 4,
   startMs: SETTLED_MS,
   scenes: [
     () => ({

@@ -14,10 +14,11 @@ import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Progress } from '../state-parts.ts';
 import { newerLeftOut } from '../validate/left-out.ts';
-import { decodeLists, encodeLists, NO_LISTS, updateKnown } from './known-servers.ts';
+import { decodeLists, encodeLists, NO_LISTS } from './known-servers.ts';
+import { updateKnown } from './update-known.ts';
 
 /** The log message about an emptied voter, from the voter itself, a leader or a candidate. */
-export const EMPTIED_VOTER =
+const EMPTIED_VOTER =
   'a voter has lost its data, and does not count until a leader has readmitted it. If the intact ' +
   'voters are not a majority, writes stop until they are, or until an operator recovers the ' +
   'cluster; see docs/operations/disaster-recovery.md#a-disk-is-lost';

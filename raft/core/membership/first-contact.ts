@@ -22,7 +22,8 @@ import type { Leadership, Progress } from '../state-parts.ts';
 import { isLeftOut, withoutLeftOut } from '../validate/left-out.ts';
 import { isFromThisCluster } from '../validate/sender-identity.ts';
 import { unknownDataReason } from './joining-data.ts';
-import { unlessEmpty, updateKnown } from './known-servers.ts';
+import { unlessEmpty } from './known-servers.ts';
+import { updateKnown } from './update-known.ts';
 
 /** The number of unfinished joins that are remembered. */
 const MAX_JOINING = 16;

@@ -16,8 +16,6 @@ import {
 } from '../../../internal/validators.ts';
 import { MAX_SERVERS, type ServerID } from '../../configuration.ts';
 import { stableRecord } from '../../ports/stable.ts';
-import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
 
 /** The members that `recoverCluster` has left out; see `validate/left-out.ts`. */
 export interface LeftOut {
@@ -66,15 +64,6 @@ export const KNOWN_SERVERS = stableRecord('KnownServers', orNull(readKnown), nul
 /** Returns a list, or undefined if it is empty. */
 export function unlessEmpty(ids: readonly ServerID[] = []): readonly ServerID[] | undefined {
   return ids.length === 0 ? undefined : ids;
-}
-
-/** Applies a change to the known servers, and saves them if they differ. */
-export function updateKnown(node: NodeState, change: Partial<KnownServers>, out: Effects): void {
-  const known = { ...node.known, ...change };
-  if (JSON.stringify(known) === JSON.stringify(node.known)) return;
-  node.known = known;
-  node.leaderHeader = null;
-  out.push({ kind: 'persistKnownServers', known });
 }
 
 /** Encodes the value of `RPCHeader.knownServers`. */

@@ -1,6 +1,5 @@
 import { utf8ToString } from '../../../../internal/bytes.ts';
 import type { ServerID } from '../../../../raft/configuration.ts';
-import { decodeLists } from '../../../../raft/core/membership/known-servers.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { NodeView } from '../../checker/node-view.ts';
 
@@ -22,7 +21,8 @@ export const intactServersCount: Invariant = {
       requestSent(node, { rpcHeader: { knownServers } }) {
         if (!knownServers || lastLists.get(node) === knownServers) return;
         lastLists.set(node, knownServers);
-        for (const id of decodeLists(knownServers).voters) listed.add(id);
+        const { voters }: { readonly voters: ServerID[] } = JSON.parse(utf8ToString(knownServers));
+        for (const id of voters) listed.add(id);
       },
       replySent(node, _request, { rpcHeader }) {
         if (rpcHeader.isNew !== true || !listed.has(node.id) || !isIntact(node.id)) return;
