@@ -53,7 +53,9 @@ async function start(options: PeerOptions): Promise<Service> {
   const node = await startNode(options);
   void watchLeadership(node.raft, print);
   if (options.observe) void observe(node.raft, print);
-  return { ...node, ops: new Map([...ops].map(([name, op]) => [name, op.bind(null, node)])) };
+  const bound = [...ops].map(([name, op]) => [name, op.bind(null, node)] as const);
+  const member = options.cluster ? (await import('./member.ts')).serveMember(node) : [];
+  return { ...node, ops: new Map([...bound, ...member]) };
 }
 
 try {

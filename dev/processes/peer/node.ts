@@ -122,7 +122,7 @@ export async function startNode(options: PeerOptions): Promise<PeerNode> {
   const keyValueFSM = workerFSM ?? (options.fsm === 'durable' ? asDurable(state) : state);
   const fsm = options.customers > 0 ? newTypedCustomers(options.customers) : keyValueFSM;
   const raft = await newRaft(config, fsm, store, store, snapshots, transport);
-  serveAdmin(raft);
+  if (!options.cluster) serveAdmin(raft);
   return {
     options,
     raft,

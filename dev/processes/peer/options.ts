@@ -17,6 +17,8 @@ export interface PeerOptions {
   readonly config: object;
   readonly transport: TransportOptions;
   readonly observe: boolean;
+  /** Serves `quorate/cluster`, and sends writes and reads through it. */
+  readonly cluster: boolean;
   /** Enables fault injection through the `disk` request. */
   readonly faultyDisk: boolean;
   readonly logLevel: string;
@@ -63,7 +65,7 @@ function assertKnownFields(what: string, fields: object, known: readonly string[
   }
 }
 
-const CONFIG_FIELDS = Object.keys(defaultConfig()).filter(
+const CONFIG_FIELDS = [...Object.keys(defaultConfig()), 'eagerCommit'].filter(
   (field) => field !== 'localID' && field !== 'logLevel',
 );
 
@@ -135,6 +137,7 @@ export function parseOptions(args: string[]): PeerOptions {
       customers: text,
       'tune-gc': { type: 'boolean' },
       observe: { type: 'boolean' },
+      cluster: { type: 'boolean' },
       'faulty-disk': { type: 'boolean' },
       'log-level': text,
     },
@@ -158,6 +161,7 @@ export function parseOptions(args: string[]): PeerOptions {
     ballast: Number(values.ballast ?? 0),
     customers: Number(values.customers ?? 0),
     observe: values.observe ?? false,
+    cluster: values.cluster ?? false,
     faultyDisk: values['faulty-disk'] ?? false,
     logLevel: values['log-level'] ?? 'WARN',
   };
