@@ -319,6 +319,18 @@ it.each([1, 2, 3, 4])('leaves no write in doubt when servers shut down (seed %i)
   expect(b.fsm.applied).toHaveLength(applied ?? 0);
 });
 
+it('finishes its commands before it hands over the leadership', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b, c } = await sim.three();
+  await connect(sim, b);
+  // The successor has the entry before a majority does.
+  for (const { host } of [a, c]) host.disk.speed = { minSyncMs: 60, maxSyncMs: 60 };
+  const { result } = await sim.begin(b, () => results([b.apply('x')]));
+  await sim.until(() => a.raft.lastIndex() > a.raft.commitIndex());
+  await sim.call(a, () => a.raft.shutdown());
+  expect(await sim.settle(result)).toEqual(['applied']);
+});
+
 it('fails every call once the node has stopped', async () => {
   const sim = new SimulatedCluster();
   const lone = await sim.start('lone');
