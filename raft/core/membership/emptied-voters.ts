@@ -141,7 +141,7 @@ export function unlistFormerVoters(node: NodeState, out: Effects): void {
  * committed an emptied voter's no-op, its list leaves that voter out, which readmits it.
  *
  * An intact follower that has accepted the current lists does not get them again until a request
- * fails. Sending them with every request costs almost 3% of a single write.
+ * fails, which keeps them off the write path.
  */
 export function appendHeader(node: NodeState, peer: Progress, commitIndex: number): RPCHeader {
   const { self } = node;
