@@ -32,6 +32,8 @@ export async function resetKnownServers(
 ): Promise<void> {
   const known = await readRecord(stable, KNOWN_SERVERS);
   const old = [...latest.servers, ...committed.servers].map(({ id }) => id);
+  // Only this record still names them if an earlier attempt failed right after its snapshot.
+  old.push(...(known?.voters ?? []));
   const before = known?.leftOut?.ids ?? [];
   const index = known?.leftOut?.index ?? 0;
   const ids = [...new Set([...before, ...old])].filter((id) => !inConfiguration(members, id));

@@ -6,9 +6,10 @@ import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runti
 import { utf8 } from '../../../internal/bytes.ts';
 import { parsePeersJSON } from '../../../store/peers-json.ts';
 import { Configuration } from '../../configuration.ts';
+import { KNOWN_SERVERS } from '../../core/membership/known-servers.ts';
 import type { BatchingFSM, ConfigurationStore } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
-import { KEY_CURRENT_TERM } from '../../ports/stable.ts';
+import { KEY_CURRENT_TERM, readRecord, writeRecord } from '../../ports/stable.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 
 function recover(node: TestNode, configuration: Configuration, fsm = node.fsm): Promise<void> {
@@ -71,6 +72,20 @@ describe('recoverCluster', () => {
       'delete 1-4',
     ]);
     expect(node.fsm instanceof ListFSM && node.fsm.released).toBe(1);
+  });
+
+  it('rejects the old voters if it is repeated after it has stored only its snapshot', async () => {
+    const { node, store, snaps } = await stoppedNode();
+    await writeRecord(store, KNOWN_SERVERS, { isNew: false, voters: ['b', 'c'] });
+    const { set } = store;
+    store.set = fail;
+    await expect(recover(node, voters('a', 'c'))).rejects.toThrow('known servers: bad');
+    expect(await snaps.list()).toHaveLength(1);
+    store.set = set;
+    node.prepareRestart();
+    await recover(node, voters('a', 'c'));
+    const known = await readRecord(store, KNOWN_SERVERS);
+    expect(known?.leftOut).toEqual({ ids: ['b'], index: 1, isEnforced: true });
   });
 
   it.each([
