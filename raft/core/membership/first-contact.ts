@@ -9,6 +9,7 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import {
   type ConfigurationChange,
+  ConfigurationChangeCommand,
   hasVote,
   inConfiguration,
   type ServerID,
@@ -28,9 +29,14 @@ import { updateKnown } from './update-known.ts';
 /** The number of unfinished joins that are remembered. */
 const MAX_JOINING = 16;
 
-/** Returns true if no leader has checked this nonvoter's data yet. */
-export function isUnchecked({ known }: NodeState, id: ServerID): boolean {
-  return known.unchecked?.includes(id) === true;
+const { AddNonvoter, AddVoter } = ConfigurationChangeCommand;
+
+/**
+ * Returns true if no leader has checked this nonvoter's data yet. The list names a voter only if it
+ * is outdated, as after a rollback to a release without it, and a quorum may need that voter.
+ */
+export function isUnchecked({ known, configurations }: NodeState, id: ServerID): boolean {
+  return known.unchecked?.includes(id) === true && !hasVote(configurations.latest, id);
 }
 
 const without = (ids: readonly ServerID[] | undefined, id: ServerID): ServerID[] =>
@@ -40,9 +46,11 @@ const without = (ids: readonly ServerID[] | undefined, id: ServerID): ServerID[]
 export function trackChange(
   node: NodeState,
   { catchUps, peers }: Leadership,
-  { serverID: id, serverAddress, unchecked: isWaived = false }: ConfigurationChange,
+  { command, serverID: id, serverAddress, unchecked = false }: ConfigurationChange,
   out: Effects,
 ): void {
+  // For a removal or a demotion, the option waives only the quorum check.
+  const isWaived = unchecked && (command === AddVoter || command === AddNonvoter);
   const catchUp = catchUps.get(id);
   const peer = peers.get(id);
   // Only its cluster ID can identify a nonvoter at a new address.
@@ -57,21 +65,35 @@ export function trackChange(
   updateKnown(node, { unchecked: unlessEmpty(mustCheck ? [...others, id].sort() : others) }, out);
   if (peer === undefined) return;
   if (mustCheck) peer.hold = 'unchecked';
-  else if (peer.hold === 'unchecked') peer.hold = null;
+  // A voter must not wait for a commit that may need it.
+  else if (peer.hold === 'unchecked' || command === AddVoter) peer.hold = null;
+}
+
+/**
+ * Holds back a new nonvoter's entries until the entry that adds it has committed. Without a cluster
+ * ID, a leader that lacks that entry would take them for another cluster's.
+ */
+export function holdUntilAdded(node: NodeState, peer: Progress, out: Effects): void {
+  const { latest, latestIndex, committed } = node.configurations;
+  const { id } = peer.server;
+  if (node.clusterID !== '' || peer.hold !== null) return;
+  if (inConfiguration(committed, id) || hasVote(latest, id)) return;
+  peer.hold = latestIndex;
+  out.setPeerTimer(peer, 'commit', 0);
 }
 
 /** Drops the results that a committed change has made obsolete. */
 export function forgetFinishedJoins(node: NodeState, out: Effects): void {
   const { latest, committed } = node.configurations;
   const { unchecked, joining, leftOut } = node.known;
+  const isMember = (id: ServerID): boolean =>
+    inConfiguration(latest, id) || inConfiguration(committed, id);
   const hasJoined = (id: ServerID): boolean =>
     inConfiguration(committed, id) && !isUnchecked(node, id);
   updateKnown(
     node,
     {
-      unchecked: unlessEmpty(
-        unchecked?.filter((id) => inConfiguration(latest, id) || inConfiguration(committed, id)),
-      ),
+      unchecked: unlessEmpty(unchecked?.filter((id) => isMember(id) && isUnchecked(node, id))),
       joining: unlessEmpty(joining?.filter((id) => !hasJoined(id))),
       leftOut: withoutLeftOut(leftOut, hasJoined),
     },

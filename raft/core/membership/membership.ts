@@ -23,7 +23,7 @@ import { drainReplication, replicate, returnToProbe } from '../replication/repli
 import { type CatchUp, type Leadership, Progress, type RequestID } from '../state-parts.ts';
 import { configurationProposal } from './configuration-entries.ts';
 import { listIfIntact } from './emptied-voters.ts';
-import { isUnchecked, trackChange } from './first-contact.ts';
+import { holdUntilAdded, isUnchecked, trackChange } from './first-contact.ts';
 import {
   catchUpOf,
   finishCatchUp,
@@ -187,10 +187,11 @@ function changeConfiguration(
   updatePeers(node, leadership, now, out);
   const changed = leadership.peers.get(change.serverID);
   if (changed !== undefined) {
-    // Without a catch-up, the server may have been emptied since its last reply.
-    if (!leadership.catchUps.has(change.serverID)) changed.isIntact = false;
+    // Without a catch-up at the same address, the server may have been emptied since its last reply.
+    if (catchUpOf(changed) === undefined) changed.isIntact = false;
     // The requests that carry this entry then also list the new voter.
     listIfIntact(node, changed, out);
+    holdUntilAdded(node, changed, out);
   }
   for (const peer of leadership.peers.values()) replicate(node, peer, out);
   resolveConfirmedReads(node, leadership, out);

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
+import { Gate, TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { newInmemTransportWithTimeout } from '../../../transport/inmem-transport.ts';
 import { bootstrapCluster } from '../../bootstrap.ts';
 import { Configuration } from '../../configuration.ts';
 import { KNOWN_SERVERS } from '../../core/membership/known-servers.ts';
@@ -124,6 +125,35 @@ describe('a voter that restarts empty under its old ID', () => {
       await nodes.close();
     },
   );
+
+  it('can be promoted at a new address by a sole voter that knew it as a nonvoter', async () => {
+    const nodes = await new TestCluster().start(1, () => ({ config: { maxAppendEntries: 1 } }));
+    const { time } = nodes;
+    const [a, old] = [await nodes.leader(), nodes.add()];
+    await start(nodes, old);
+    await time.result(a.raft.addNonvoter(old.id, old.address));
+    await time.result(a.raft.apply(utf8('precious')));
+    await nodes.waitForConvergence(1);
+    const b = await empty(nodes, old);
+    b.transport = newInmemTransportWithTimeout('new:1', 500, { clock: b.clock })[1];
+    a.transport.connect('new:1', b.transport);
+    await b.start();
+    const gate = new Gate();
+    const storeLogs = b.logs.storeLogs.bind(b.logs);
+    b.logs.storeLogs = async (logs) => {
+      await gate.pass();
+      return storeLogs(logs);
+    };
+    const added = a.raft.addVoter(b.id, 'new:1');
+    await time.until(() => gate.waiting > 0);
+    // These writes keep it behind the commit index, so it still has its mark when it is promoted.
+    await time.result(Promise.all(Array.from({ length: 50 }, () => a.raft.apply(utf8('x')))));
+    gate.open();
+    await time.result(added);
+    await time.result(a.raft.apply(utf8('both')));
+    expect(a.lines.filter((line) => PRICE.test(line))).toEqual([]);
+    await nodes.close();
+  });
 
   it('is recognized if only its stable store has survived', async () => {
     const { nodes, time, a, b, c } = await started(3);
