@@ -66,6 +66,24 @@ describe('a join without cluster IDs', () => {
     await nodes.close();
   });
 
+  it('succeeds on a retry after the entry that added a nonvoter was lost', async () => {
+    const nodes = new TestCluster();
+    const members: TestNode[] = [];
+    for (const _ of 'abc') members.push(await addImported(nodes, 'abc'));
+    const d = nodes.add();
+    for (const node of nodes.nodes) await restart(nodes, node);
+    const first = await nodes.leader(members);
+    await nodes.time.pass(100);
+    nodes.isolate(first, d);
+    expect(await nodes.time.error(first.raft.addNonvoter(d.id, d.address))).not.toBeNull();
+    await nodes.time.result(first.stop());
+    const leader = await nodes.leader(members.filter((node) => node !== first));
+    nodes.connect();
+    await nodes.time.result(leader.raft.addNonvoter(d.id, d.address));
+    await nodes.time.until(() => d.applied.length > 0);
+    await nodes.close();
+  });
+
   it("refuses another cluster's server, whose indexes and terms match", async () => {
     const nodes = new TestCluster();
     const [a, b] = [await addImported(nodes, 'a'), await addImported(nodes, 'bcd')];
@@ -146,6 +164,24 @@ describe('the survivors of a recovery that keeps the cluster ID', () => {
     }
     const error = await nodes.time.error(leader.raft.addVoter('d', 'd:1'));
     expect(error).toMatchObject({ code: 'ERR_SERVER_NOT_READY' });
+    await nodes.close();
+  });
+
+  it('vote for an old member that was reset and added while they were down', async () => {
+    const { nodes, kept, leader } = await recovered('abc');
+    const [absent = leader, behind = leader] = kept.filter((node) => node !== leader);
+    await nodes.time.result(absent.stop());
+    const d = new TestNode(nodes.time, 'd', 7, {});
+    nodes.nodes[3] = d;
+    await restart(nodes, d);
+    await nodes.time.result(leader.raft.addVoter(d.id, d.address));
+    await nodes.time.pass(100);
+    // Only d can win, because it has the longest log, and it needs both other votes.
+    await nodes.time.result(behind.stop());
+    await nodes.time.error(leader.raft.apply(utf8('last')));
+    await nodes.time.result(leader.stop());
+    for (const node of [absent, behind]) await restart(nodes, node);
+    expect(await nodes.leader([absent, behind, d])).toBe(d);
     await nodes.close();
   });
 

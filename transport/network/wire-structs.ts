@@ -173,6 +173,16 @@ const header: readonly Field<WithHeaderDraft>[] = [
   },
 ];
 
+/** Not part of Go's structs. */
+const knownServers: Field<WithHeaderDraft> = {
+  key: 'KnownServers',
+  write: (to, { rpcHeader }) => to.bytes(rpcHeader.knownServers ?? null),
+  read: (from, { rpcHeader }) => {
+    rpcHeader.knownServers = from.bytes(pooledCopy);
+  },
+  isAbsent: ({ rpcHeader }) => !rpcHeader.knownServers,
+};
+
 /** An empty header. */
 export function headerDraft(): HeaderDraft {
   return { protocolVersion: 0, id: null, addr: null };
@@ -220,14 +230,7 @@ export const structs = {
       },
       isAbsent: ({ restoring }) => restoring !== true,
     },
-    {
-      key: 'KnownServers',
-      write: (to, { rpcHeader }) => to.bytes(rpcHeader.knownServers ?? null),
-      read: (from, { rpcHeader }) => {
-        rpcHeader.knownServers = from.bytes(pooledCopy);
-      },
-      isAbsent: ({ rpcHeader }) => !rpcHeader.knownServers,
-    },
+    knownServers,
   ]),
   AppendEntriesResponse: new Struct<MessageDraft<AppendEntriesResponse>>([
     ...header,
@@ -243,6 +246,7 @@ export const structs = {
     uint('LastLogIndex', 'lastLogIndex'),
     uint('LastLogTerm', 'lastLogTerm'),
     bool('LeadershipTransfer', 'leadershipTransfer'),
+    knownServers,
   ]),
   RequestVoteResponse: new Struct<MessageDraft<RequestVoteResponse>>([
     ...header,
@@ -255,6 +259,7 @@ export const structs = {
     uint('Term', 'term'),
     uint('LastLogIndex', 'lastLogIndex'),
     uint('LastLogTerm', 'lastLogTerm'),
+    knownServers,
   ]),
   RequestPreVoteResponse: new Struct<MessageDraft<RequestPreVoteResponse>>([
     ...header,

@@ -55,6 +55,8 @@ const requests: RPCRequest[] = [
   new TimeoutNowRequest({ rpcHeader: { ...rpcHeader, clusterID: bytes(5, 6) } }),
   new AppendEntriesRequest({ rpcHeader: { ...rpcHeader, clusterID: bytes(5, 6) }, term: 1 }),
   new AppendEntriesRequest({ rpcHeader, term: 1, restoring: true }),
+  new RequestVoteRequest({ rpcHeader: { ...rpcHeader, knownServers: bytes(7) }, term: 1 }),
+  new RequestPreVoteRequest({ rpcHeader: { ...rpcHeader, knownServers: bytes(7) }, term: 1 }),
 ];
 
 function frame(request: RPCRequest): { type: number; struct: Uint8Array } {

@@ -18,6 +18,7 @@ import { becomeCandidate, becomeLeader } from '../role.ts';
 import type { Candidacy } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
 import { randomTimeoutMs } from '../timers.ts';
+import { candidateHeader } from '../validate/left-out.ts';
 import { verifyOutcome } from '../validate/sender-identity.ts';
 
 /** Sets a new election timeout for a candidacy. */
@@ -89,7 +90,7 @@ export function otherVoters({ configurations, self, addresses }: NodeState): rea
 function preVoteRequest(node: NodeState): RequestPreVoteRequest {
   const last = lastEntryOf(node);
   return new RequestPreVoteRequest({
-    rpcHeader: node.self.header,
+    rpcHeader: candidateHeader(node),
     term: node.currentTerm + 1,
     lastLogIndex: last.index,
     lastLogTerm: last.term,
@@ -199,7 +200,7 @@ function startElection(node: NodeState, candidacy: Candidacy, now: Now, out: Eff
   candidacy.tally = new Tally(node.configurations.latest);
   node.currentTerm += 1;
   const term = node.currentTerm;
-  const { id, address, header } = node.self;
+  const { id, address } = node.self;
   const isVoter = hasVote(node.configurations.latest, id);
   const candidate = node.self.encodePeer(id, address);
   const vote = isVoter ? { term, candidate, id } : null;
@@ -209,7 +210,7 @@ function startElection(node: NodeState, candidacy: Candidacy, now: Now, out: Eff
 
   const last = lastEntryOf(node);
   const request = new RequestVoteRequest({
-    rpcHeader: header,
+    rpcHeader: candidateHeader(node),
     term,
     candidate,
     lastLogIndex: last.index,

@@ -5,8 +5,8 @@
  */
 import { RaftError } from '../../../internal/raft-error.ts';
 import { inConfiguration, type ServerID } from '../../configuration.ts';
-import type { RPCRequest } from '../../ports/messages.ts';
-import { decodeLists, type LeftOut } from '../membership/known-servers.ts';
+import type { RPCHeader, RPCRequest } from '../../ports/messages.ts';
+import { decodeLists, encodeLists, type LeftOut, NO_LISTS } from '../membership/known-servers.ts';
 import type { NodeState } from '../node-state.ts';
 
 /** Returns true if a recovery has left out this ID, and no leader has found its server empty. */
@@ -27,13 +27,24 @@ export function newerLeftOut(own: LeftOut | undefined, sent: LeftOut | undefined
   return sent !== undefined && sent.index >= (own?.index ?? 0) ? sent : own;
 }
 
+/** Returns a candidate's header, which shows that it belongs to the recovered cluster. */
+export function candidateHeader({ self, known: { leftOut } }: NodeState): RPCHeader {
+  if (!leftOut?.isEnforced) return self.header;
+  return { ...self.header, knownServers: encodeLists({ ...NO_LISTS, leftOut }) };
+}
+
 /** Returns the error for a request from a server that was left out, or null. */
 export function leftOutError(node: NodeState, id: ServerID, request: RPCRequest): RaftError | null {
   if (!isLeftOut(node, id) || inConfiguration(node.configurations.latest, id)) return null;
   // The ID may have been reset and added again while this server was down.
   const { leftOut } = node.known;
-  if (newerLeftOut(leftOut, decodeLists(request.rpcHeader.knownServers).leftOut) !== leftOut)
-    return null;
+  const sent = decodeLists(request.rpcHeader.knownServers).leftOut;
+  // A candidate with a higher index may merely have been recovered with another list.
+  const hasReturned =
+    request.kind === 'AppendEntriesRequest'
+      ? newerLeftOut(leftOut, sent) !== leftOut
+      : sent?.index === leftOut?.index;
+  if (hasReturned) return null;
   return new RaftError(
     'ERR_CLUSTER_MISMATCH',
     `server "${id}" was left out when server "${node.self.id}" was recovered, so their data has ` +
