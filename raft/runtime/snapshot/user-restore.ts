@@ -2,6 +2,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { TaskGroup } from '../../../internal/task-group.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
+import { resolvesWithin } from '../../../internal/time/wait.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import { requireFullSnapshot } from '../../durable/checkpoint-format.ts';
@@ -178,8 +179,13 @@ export class UserRestores {
 
   /** Takes a snapshot to roll back to, because the backup is uncommitted and may be unreadable. */
   async #takeFallback(): Promise<void> {
+    const { node, clock } = this.#context;
     // A new cluster has applied no commands, so its snapshot ends at the leader's no-op.
-    await this.#fsm.untilFinished(this.#context.node.leadership?.commitment.startIndex ?? 0);
+    const noopIndex = node.leadership?.commitment.startIndex ?? 0;
+    // That entry cannot commit if the followers have diverged, which this restore would repair.
+    const noop = this.#fsm.untilFinished(noopIndex);
+    if (noop !== undefined) await resolvesWithin(clock, node.config.electionTimeoutMs, noop);
+    await this.#fsm.untilFinished(Math.min(noopIndex, node.commitIndex));
     this.#fsm.advanceSnapshotIndex();
     await this.#takeSnapshot();
   }
