@@ -6,11 +6,11 @@ import { invalidArgument } from '../internal/checks.ts';
 import { fillYoungHeap } from '../internal/gc.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import { TimeSlices } from '../internal/time/time-slicer.ts';
+import { LateCalls } from '../raft/late-calls.ts';
 import { type FSM, type FSMSnapshot, isCheckingFSM } from '../raft/ports/fsm.ts';
 import type { CountingReader, RestoreReader, SnapshotSink } from '../raft/ports/snapshot.ts';
-import { LateCalls } from '../raft/runtime/shared/late-calls.ts';
 import { persistInto } from '../raft/runtime/snapshot/persist.ts';
-import { StateReader } from '../raft/runtime/snapshot/state-reader.ts';
+import { StateReader } from '../raft/state-reader.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import { HostedFSM } from './hosted-fsm.ts';
 import {

@@ -8,7 +8,7 @@ import { declareCapabilities } from '../raft/fsm-capabilities.ts';
 import type { BatchingFSM, FSM, FSMSnapshot } from '../raft/ports/fsm.ts';
 import type { Log } from '../raft/ports/log.ts';
 import type { RestoreReader } from '../raft/ports/snapshot.ts';
-import { StateReader } from '../raft/runtime/snapshot/state-reader.ts';
+import { StateReader } from '../raft/state-reader.ts';
 import { parseWorkerFSMArguments, type WorkerFSMOptions } from './arguments.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import { FSMConnection } from './fsm-connection.ts';

@@ -11,7 +11,7 @@ import type { Position } from '../../raft/ports/durable-fsm.ts';
 import { checkSnapshot, type FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import { persistInto } from '../../raft/runtime/snapshot/persist.ts';
-import { StateReader } from '../../raft/runtime/snapshot/state-reader.ts';
+import { StateReader } from '../../raft/state-reader.ts';
 import { assertEqual } from './compare.ts';
 import type { Connect, Connection } from './durable-machine-factory.ts';
 

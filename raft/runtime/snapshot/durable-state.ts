@@ -9,11 +9,11 @@ import {
 } from '../../durable/checkpoint-format.ts';
 import type { Database, Databases } from '../../durable/database.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
+import type { LateCalls } from '../../late-calls.ts';
 import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotIdentity, SnapshotStore } from '../../ports/snapshot.ts';
-import type { LateCalls } from '../shared/late-calls.ts';
+import { StateReader } from '../../state-reader.ts';
 import { SnapshotStream } from './snapshot-stream.ts';
-import { StateReader } from './state-reader.ts';
 
 /** A durable state machine call that takes longer than this logs a warning. */
 const SLOW_MS = 5000;

@@ -5,10 +5,10 @@ import { TimeSlices } from '../../../internal/time/time-slicer.ts';
 import { hasMethod } from '../../../internal/type-guards.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import { asError, throwIfError } from '../../errors.ts';
+import type { LateCalls } from '../../late-calls.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
 import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
-import type { LateCalls } from '../shared/late-calls.ts';
 import { SlicingWriter } from './slicing-writer.ts';
 
 function closedError(): RaftError {

@@ -4,6 +4,7 @@ import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import type { BlockStopwatch } from '../../../internal/time/block-stopwatch.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
 import { asError, hasCause, wrapError } from '../../errors.ts';
+import type { LateCalls } from '../../late-calls.ts';
 import type { FSM } from '../../ports/fsm.ts';
 import {
   newestSnapshot,
@@ -15,10 +16,9 @@ import {
   type SnapshotStore,
 } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
+import { StateReader } from '../../state-reader.ts';
 import { silentTelemetry, type Telemetry } from '../metrics/telemetry.ts';
-import type { LateCalls } from '../shared/late-calls.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
-import { StateReader } from './state-reader.ts';
 
 /**
  * Returns the chunk as a plain `Uint8Array`, never a `Buffer` or a view into a larger buffer, so

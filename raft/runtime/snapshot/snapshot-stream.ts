@@ -1,8 +1,8 @@
 import { copyBytes } from '../../../internal/bytes.ts';
 import { fillYoungHeap } from '../../../internal/gc.ts';
+import type { LateCalls } from '../../late-calls.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
-import type { LateCalls } from '../shared/late-calls.ts';
 import { persistInto } from './persist.ts';
 
 export const STREAM_CHUNK_BYTES = 256 * 1024;

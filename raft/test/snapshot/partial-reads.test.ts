@@ -9,9 +9,9 @@ import { systemClock } from '../../../internal/time/clock.ts';
 import { allBytes } from '../../../testing/kit/all-bytes.ts';
 import { runnableFSM } from '../../durable/database-fsm.ts';
 import { capabilitiesOf } from '../../fsm-capabilities.ts';
+import { LateCalls } from '../../late-calls.ts';
 import type { DurableFSM } from '../../ports/durable-fsm.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
-import { LateCalls } from '../../runtime/shared/late-calls.ts';
 import { DurableState } from '../../runtime/snapshot/durable-state.ts';
 import { restoreFsm } from '../../runtime/snapshot/restore-fsm.ts';
 

@@ -11,10 +11,10 @@ import { ManualClock } from '../../../dev/fixtures/transport/manual-clock.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { allBytes } from '../../../testing/kit/all-bytes.ts';
+import { LateCalls } from '../../late-calls.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
-import { LateCalls } from '../../runtime/shared/late-calls.ts';
 import { MemorySink, persistInto } from '../../runtime/snapshot/persist.ts';
 import { SnapshotStream } from '../../runtime/snapshot/snapshot-stream.ts';
 

@@ -17,7 +17,7 @@ import {
 } from '../../../raft/ports/fsm.ts';
 import { copyLog, type Log, type MaybePromise } from '../../../raft/ports/log.ts';
 import type { RestoreReader } from '../../../raft/ports/snapshot.ts';
-import { StateReader } from '../../../raft/runtime/snapshot/state-reader.ts';
+import { StateReader } from '../../../raft/state-reader.ts';
 import { persistToBytes } from '../../fake/fake-snapshot.ts';
 import { allBytes } from '../../kit/all-bytes.ts';
 import { enterPlatform, type SimPlatform } from '../world/platform.ts';

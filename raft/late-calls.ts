@@ -1,10 +1,10 @@
-import { newDeferred } from '../../../internal/deferred.ts';
-import type { Clock } from '../../../internal/time/clock.ts';
-import { nextTurn } from '../../../internal/time/next-turn.ts';
-import { sleep, unstoppableTimers } from '../../../internal/time/wait.ts';
+import { newDeferred } from '../internal/deferred.ts';
+import type { Clock } from '../internal/time/clock.ts';
+import { nextTurn } from '../internal/time/next-turn.ts';
+import { sleep, unstoppableTimers } from '../internal/time/wait.ts';
 
 /** How long a snapshot is held back if the FSM may still be reading or writing. */
-export const LATE_CALL_GRACE_MS = 1000;
+const LATE_CALL_GRACE_MS = 1000;
 
 /**
  * Records the reads and writes that one FSM makes after its `restore` or `persist` has returned.

@@ -1,7 +1,7 @@
-import { RaftError } from '../../../internal/raft-error.ts';
-import { asError, throwIfError } from '../../errors.ts';
-import type { CountingReader } from '../../ports/snapshot.ts';
-import type { LateCalls } from '../shared/late-calls.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import { asError, throwIfError } from './errors.ts';
+import type { LateCalls } from './late-calls.ts';
+import type { CountingReader } from './ports/snapshot.ts';
 
 type Read = IteratorResult<Uint8Array, undefined>;
 
