@@ -66,7 +66,7 @@ it('recovers a value that every server skipped, and keeps later changes', async 
   ]);
   expect(await status(cluster)).toContain('the worker thread is unavailable');
 
-  // Steps 3 to 9. The dumps agree, and afterward no server has a snapshot with the values.
+  // "Save the data". The dumps agree, and afterward no server has a snapshot with the values.
   const saved = copyServers(cluster);
   await expectEverywhere(cluster, new Map([['changed', '1']]));
   await backUp(cluster, saved, NAMES);
@@ -76,7 +76,7 @@ it('recovers a value that every server skipped, and keeps later changes', async 
     expect(states.filter(({ records }) => records.has('skipped'))).toEqual([]);
   }
 
-  // Steps 11 to 19.
+  // "Test a fix" and "Deploy a fix".
   const copy = join(saved, 'node1');
   const old = (await restoreSnapshots(drill, copy)).find(({ records }) => records.has('skipped'));
   if (old === undefined) throw new Error('expected a copied snapshot with the skipped value');
@@ -110,7 +110,7 @@ it('keeps a value whose bytes persist lost, and replaces a server that cannot st
   await cluster.kill('node3', 'SIGTERM');
   const running: Name[] = ['node1', 'node2'];
 
-  // Steps 3 to 11. Even the fixed release cannot read the snapshots.
+  // "Save the data" and "Test a fix". Even the fixed release cannot read the snapshots.
   const first = copyServers(cluster);
   const savedValues: Entry[] = [['damaged', (await cluster.records('node1')).get('damaged')]];
   await backUp(cluster, first, running);
@@ -124,7 +124,7 @@ it('keeps a value whose bytes persist lost, and replaces a server that cannot st
     new Map([['intact', '1']]),
   );
 
-  // Steps 17 to 19. The stopped server holds nothing that was not saved.
+  // "Deploy a fix". The stopped server holds nothing that was not saved.
   deploy(cluster.directory, PARSING);
   await expect(cluster.launch('node3')).rejects.toThrow('failed to restore snapshot');
   await run('reset', join(cluster.directory, 'node3'));

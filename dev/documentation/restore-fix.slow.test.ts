@@ -40,14 +40,14 @@ it('rejects a fix that skips data, and deploys a good one without losing a write
   await cluster.kill('node3', 'SIGTERM');
   await expect(cluster.launch('node3')).rejects.toThrow('failed to restore snapshot');
 
-  // Steps 3 to 9.
+  // "Save the data".
   const saved = copyServers(cluster);
   const copy = join(saved, 'node3');
   const running: Name[] = ['node1', 'node2'];
   for (const name of running) expect(await cluster.records(name)).toEqual(RECORDS);
   await backUp(cluster, saved, running);
 
-  // Steps 10 to 15. Each of the two checks catches the bad fix on its own.
+  // "Test a fix". Each of the two checks catches the bad fix on its own.
   for (const fix of ['skipping', 'good'] as const) {
     const drill = await newProject(RELEASES[fix], FIRST_PORT);
     const states = await restoreSnapshots(drill, copy);
@@ -56,7 +56,7 @@ it('rejects a fix that skips data, and deploys a good one without losing a write
     expect(isDeepStrictEqual(dump, RECORDS)).toBe(fix === 'good');
   }
 
-  // Steps 17 to 19.
+  // "Deploy a fix".
   deploy(cluster.directory, RELEASES.good);
   await cluster.start('node3');
   await expectEverywhere(cluster, RECORDS);

@@ -84,21 +84,21 @@ function copyDirectory(from: string, to: string): void {
   cpSync(from, to, { recursive: true, filter: (path) => !statSync(path).isSocket() });
 }
 
-/** Step 4: copies every data directory into a new directory, and returns its path. */
+/** Copies every data directory into a new directory, and returns its path. */
 export function copyServers(cluster: RaftServers): string {
   const saved = mkdtempSync(join(cluster.directory, 'incident-'));
   for (const name of NAMES) copyDirectory(join(cluster.directory, name), join(saved, name));
   return saved;
 }
 
-/** Steps 8 and 9. */
+/** Takes the backup and the snapshots that end "Save the data". */
 export async function backUp(cluster: RaftServers, saved: string, dumped: readonly Name[]) {
   const leader = await cluster.leader('node1');
   await run('backup', cluster.address(leader), join(saved, 'backup.tar.gz'));
   for (const name of dumped) await run('snapshot', cluster.address(name), '--yes');
 }
 
-/** Step 11: restores each snapshot in a data directory with the drill's code, newest first. */
+/** Restores each snapshot in a data directory with the drill's code, newest first. */
 export async function restoreSnapshots(drill: RaftServers, directory: string) {
   const module = await import(pathToFileURL(join(drill.directory, 'raft-kv/fsm.js')).href);
   const states = [];
@@ -117,7 +117,7 @@ export async function restoreSnapshots(drill: RaftServers, directory: string) {
   return states;
 }
 
-/** Steps 12 to 14. Returns the drill's dump. */
+/** Runs the drill of "Test a fix", and returns its dump. */
 export async function runDrill(drill: RaftServers, cluster: RaftServers, source: Name) {
   const directory = join(drill.directory, 'node1');
   copyDirectory(join(cluster.directory, source), directory);
@@ -132,7 +132,7 @@ export async function expectEverywhere(cluster: RaftServers, dump: ReadonlyMap<s
   for (const name of NAMES) expect(await cluster.records(name)).toEqual(dump);
 }
 
-/** Step 19. */
+/** Restarts the servers one at a time, as in "Deploy a fix". */
 export async function restartInTurn(cluster: RaftServers, names: readonly Name[]): Promise<void> {
   const reference = await cluster.records('node1');
   const leader = await cluster.leader('node1');
