@@ -92,6 +92,11 @@ export abstract class Servers {
   /** Reads all records from a server. */
   abstract records(name: Name): Promise<ReadonlyMap<string, unknown>>;
 
+  /** Returns the ID of a server's latest process. */
+  pid(name: Name): number | undefined {
+    return this.#processes.get(name)?.pid;
+  }
+
   /** Returns everything that a server has logged. */
   log(name: Name): string {
     return readFileSync(this.#logFile(name), 'utf8');

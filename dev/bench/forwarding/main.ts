@@ -1,0 +1,32 @@
+/**
+ * Measures `quorate/cluster` on three processes: `npm run bench:forwarding`. With `--baseline DIR`,
+ * it also compares raft-kv with the one in that built checkout. `--only` selects one part.
+ */
+import process from 'node:process';
+import {
+  parsePositiveInteger,
+  parseStringFlags,
+  runCheck,
+  UsageError,
+} from '../../processes/command-line.ts';
+import { measureCalls, measureOverload } from './library.ts';
+import { measureRaftKV } from './raft-kv.ts';
+
+await runCheck('forwarding', async () => {
+  const option = parseStringFlags('baseline', 'only', 'rounds', 'seconds');
+  const plan = {
+    rounds: parsePositiveInteger('rounds', option('rounds') ?? '5'),
+    seconds: parsePositiveInteger('seconds', option('seconds') ?? '3'),
+  };
+  const parts = new Map<string, () => Promise<object[]>>([
+    ['calls', () => measureCalls(plan)],
+    ['overload', measureOverload],
+    ['raft-kv', () => measureRaftKV(plan, option('baseline'))],
+  ]);
+  const only = option('only');
+  if (only !== undefined && !parts.has(only)) {
+    throw new UsageError(`--only: expected ${[...parts.keys()].join(', ')}, got "${only}"`);
+  }
+  for (const [name, measure] of parts) if ((only ?? name) === name) console.table(await measure());
+  return `Node ${process.version}`;
+});
