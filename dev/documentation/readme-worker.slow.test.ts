@@ -12,8 +12,8 @@ const SPY = `
   const record = (total) => isMainThread || writeFileSync('built', String(total));
 `;
 
-it("builds a snapshot of the README's counter in a worker thread", async () => {
-  const [module = '', main = ''] = readCodeBlocks('README.md', 'js');
+it('builds a snapshot of the counter in examples/README.md in a worker thread', async () => {
+  const [module = '', main = ''] = readCodeBlocks('examples/README.md', 'js');
   const cwd = userDirectory();
   onTestFinished(() => rm(cwd, { recursive: true, force: true }));
   const spying = module.replace('const state =', 'record(this.total); $&') + SPY;
