@@ -260,7 +260,7 @@ describe('fail-stop behavior', () => {
     expect((await time.error(change))?.message).toMatch('disk is full');
     expect(await time.error(apply)).toEqual(ErrRaftShutdown);
     expect(apply.outcome()).toBe('not-applied');
-    expect(raft.fatal?.message).toMatch('append failed: disk is full');
+    expect(raft.fatal?.message).toMatch('persistKnownServers failed: disk is full');
     await nodes.close();
   });
 

@@ -325,7 +325,8 @@ it.each([1, 2, 3, 4, 5])(
       if (entries.size === 2) Object(entries.get('0')).isChanged = true;
       entries.set(String(entries.size), {});
     });
-    const failure = await failureOf(fuzzStateMachine({ runs: 1, seed, fsm, command }));
+    // Faults could keep the third command from being applied at all.
+    const failure = await failureOf(fuzzStateMachine({ runs: 1, seed, fsm, command, faults: [] }));
     expect(failure).toContain('includes later entries');
   },
 );
