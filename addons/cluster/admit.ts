@@ -46,7 +46,13 @@ export function listsJoiner(
 /** Confirms with a quorum that the joiner is a member. */
 export async function isJoined(local: LocalServer, request: JoinRequest): Promise<boolean> {
   await confirmedStatus(local, request);
-  return listsJoiner(local, request);
+  if (!listsJoiner(local, request)) return false;
+  const { id } = request.joiner;
+  // Returning false would make the joiner ask for a change, which needs the admin permission.
+  if (local.raft.access.isUnchecked(id)) {
+    throw notReady(`the leader has not accepted the data of ${id}; its log says why`);
+  }
+  return true;
 }
 
 /**
@@ -69,15 +75,21 @@ async function assertMoved(local: LocalServer, member: Server, joiner: Identity)
       `the voter's data is lost, run "${cliCommand('members remove', local.address, id)}"`;
     throw new RaftError('ERR_ID_IN_USE', text);
   }
+  const copyError = (original: string): RaftError => {
+    const text = `${id} is still running at ${original}, so this server is a copy`;
+    return new RaftError('ERR_ID_IN_USE', `${text}. ${RESET_HINT}`);
+  };
+  // The leader may be unable to dial itself, or may not be listed at its address yet.
+  if (id === local.id && joiner.address !== local.address) throw copyError(local.address);
   const there = await identify(local, address, local.closing).catch((error: unknown) => {
+    local.closing.throwIfAborted();
     // A server that accepts the connection and stays silent may be the member, frozen.
     if (hasCode(error, 'ERR_TRANSPORT_TIMEOUT')) throw error;
     return { id: error instanceof UnsupportedServerError ? error.serverID : '', address };
   });
   // A probe escapes the ID. Both addresses may lead to one process, as an IP address and a name do.
   if (escapeName(there.id) !== escapeName(id) || there.address === joiner.address) return;
-  const text = `${id} is still running at ${address}, so this server is a copy`;
-  throw new RaftError('ERR_ID_IN_USE', `${text}. ${RESET_HINT}`);
+  throw copyError(address);
 }
 
 /** Throws unless the joiner may remove the member that is listed at its address. */
@@ -98,7 +110,9 @@ function assertMayReplace(local: LocalServer, occupant: Server, isNew: boolean, 
 async function assertNoGoServer(local: LocalServer, members: readonly Server[], address: string) {
   const others = members.filter((member) => member.id !== local.id && member.address !== address);
   const ask = (member: Server) => identify(local, dialAddress(local, member), local.closing);
-  for (const answer of await Promise.allSettled(others.map(ask))) {
+  const answers = await Promise.allSettled(others.map(ask));
+  local.closing.throwIfAborted();
+  for (const answer of answers) {
     const error: unknown = answer.status === 'rejected' && answer.reason;
     if (!(error instanceof UnsupportedServerError && error.mayBeGo)) continue;
     const text = `${address} cannot be reused, because ${error.message}. Choose a new address`;

@@ -1,0 +1,62 @@
+import { expect, it } from 'vitest';
+import { type RunningServer, SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
+
+const addressOf = ({ raft }: RunningServer, id: string) =>
+  raft.status().members.find((member) => member.id === id)?.address;
+
+it('recognizes a copy of the leader, even if the leader cannot dial itself', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three();
+  const copy = await sim.copy(a, 'copy');
+  await sim.call(a, () => a.apply('newer'));
+  sim.world.network.redirect(a.address, a.address, 'sim:nowhere');
+  const error = await sim.call(copy, () =>
+    copy.cluster.join([b.address], { timeout: 9000 }).error(),
+  );
+  expect([error?.code, addressOf(b, 'a')]).toEqual(['ERR_ID_IN_USE', a.address]);
+});
+
+it('does not take a member for gone because a shutdown cut its check short', async () => {
+  const sim = new SimulatedCluster();
+  const { a, c } = await sim.three({ respond: () => new Promise(() => {}) });
+  const copy = await sim.copy(c, 'copy');
+  c.process.pause();
+  await sim.begin(copy, () => copy.cluster.join([a.address]));
+  await sim.run(500);
+  // A command that is not finished delays the handover.
+  await sim.begin(a, () => a.apply('slow'));
+  await sim.begin(a, () => a.raft.shutdown());
+  await sim.run(400);
+  expect([a.members, addressOf(a, 'c')]).toEqual([['a', 'b', 'c'], c.address]);
+});
+
+it('confirms a non-voter that was added while it was down only if its data passes', async () => {
+  const sim = new SimulatedCluster();
+  const a = await sim.found('a');
+  // It has no cluster ID, because it never had a leader.
+  const old = await sim.start('old');
+  const servers = ['old', 'absent'].map((id) => ({ id, address: `sim:${id}` }));
+  await sim.call(old, () => old.raft.bootstrapCluster({ servers }));
+  old.host.crash('kill');
+  await sim.call(a, () => a.raft.addNonvoter('old', old.address));
+  const join = (server: RunningServer) =>
+    sim.call(server, () => server.cluster.join([a.address], { nonvoter: true, timeout: 9000 }));
+  await expect(join(await sim.restart(old))).rejects.toThrow('has not accepted the data of old');
+  old.host.wipe('kill');
+  await join(await sim.restart(old));
+});
+
+it('confirms an emptied voter only while the intact voters are a majority', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b, c, seeds } = await sim.three();
+  await sim.call(a, () => a.apply('kept'));
+  b.host.crash('kill');
+  c.host.wipe('kill');
+  const emptied = await sim.restart(c);
+  const join = () => sim.call(emptied, () => emptied.cluster.join(seeds, { timeout: 9000 }));
+  await expect(join()).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  await sim.restart(b);
+  await join();
+  await sim.call(emptied, () => emptied.cluster.readIndex());
+  expect([emptied.members, emptied.fsm.applied]).toEqual([['a', 'b', 'c'], ['kept']]);
+});
