@@ -103,6 +103,7 @@ export class WorkerBuilder implements SnapshotBuilder {
     } catch (error) {
       // piscina rejects the task of a terminated thread without the reason.
       if (this.#thread.failure instanceof MemoryLimitError) throw this.#thread.failure;
+      // A failed read does not count as a failed restore: the fallback replaces that snapshot.
       const { failure } = server;
       if (failure === null) throw error;
       throw failure.kind === 'write' ? new SnapshotStoreError(failure.error) : failure.error;

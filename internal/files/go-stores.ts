@@ -25,7 +25,10 @@ const LOCKED_BY_OTHERS = /\.mdb$|-(lock|shm|wal|journal)$/;
 /** The sticky bit, which marks shared directories such as /tmp. */
 const STICKY = 0o1000;
 
-/** Which files a search may open. Use `any-name` only where no store exists yet. */
+/**
+ * Which files a search may open. Use `any-name` only where no store exists yet, which is when
+ * ignoring a Go server's files would do harm.
+ */
 export type SearchScope = 'usual-names' | 'any-name';
 
 /** True for a raft-wal segment file name. raft-wal keeps its segment list in a BoltDB file. */

@@ -162,6 +162,8 @@ export function cloneLog(log: Log): Log {
  * An extra argument with which the node asks a built-in store or transport for entries that may
  * share memory, which saves a copy. Every other caller gets entries of its own. It is an argument
  * and not a separate method, so that the node still calls a method that an application overrides.
+ * A wrapper that drops it gets copies, which is slower but safe: transferring a shared buffer would
+ * detach it for every entry.
  *
  * @internal
  */

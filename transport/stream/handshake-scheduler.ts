@@ -107,7 +107,8 @@ export class HandshakeScheduler {
 
   /**
    * Adds a handshake. At the limit, evicts the oldest handshake of the address that has the most.
-   * Each address is thus guaranteed an equal share, and may use more while there is room.
+   * Each address is thus guaranteed an equal share, and may use more while there is room. A fixed
+   * quota would keep a cluster on one host, or behind one proxy, from starting.
    */
   add(handshake: Handshake): void {
     const own = this.#sources.get(handshake.source) ?? {

@@ -156,7 +156,11 @@ export class TLSStreamLayer implements StreamLayer {
 
   /** Resolves with the next incoming connection that presents a valid certificate. */
   accept(): Promise<StreamConnection>;
-  /** @internal */
+  /**
+   * Only this overload returns read-only clients, so a wrapper cannot mistake one for a member.
+   *
+   * @internal
+   */
   accept(withReaders: boolean): Promise<StreamConnection>;
   accept(withReaders = false): Promise<StreamConnection> {
     return this.#accepted.next(withReaders);

@@ -92,7 +92,8 @@ const CSI = '\u001B[';
 
 /**
  * Wraps a terminal to prevent escape code injection from servers and files. Only line breaks and
- * codes from its own `style` pass through; those are tagged with a random nonce until written.
+ * codes from its own `style` pass through; those are tagged with a random nonce until written. All
+ * CLI output passes through here, so that a new subcommand cannot omit this step.
  */
 export function sanitizeTerminal(terminal: Terminal): Terminal {
   const own = `${CSI}${randomInt(2 ** 47)};`;

@@ -22,6 +22,7 @@ import { campaign, sendPreVotes, verifyVoteReply } from './election.ts';
  *
  * The heartbeat timer keeps running throughout. If the pre-vote fails, for example because Go
  * followers are still waiting for their timeout, the normal timeout triggers the election.
+ * Disabling pre-vote disables fast failover too.
  */
 
 /** How long a leader that has closed its connections must be silent before it counts as dead. */

@@ -9,7 +9,7 @@ import { MAX_FAILURE_SCALE } from '../timers.ts';
 /**
  * Starts stepping down from a peer loop, since the main loop may be blocked on the disk or the FSM.
  * The node immediately reports itself as a follower and stops sending heartbeats. The main loop
- * completes the transition when it processes `input`.
+ * completes the transition when it processes `input`, and only then do pending calls fail.
  */
 export function resign(input: InputOf<'resign' | 'newerTerm'>, out: Effects): void {
   input.leadership.isResigning = true;

@@ -83,7 +83,10 @@ export class Delays {
     return Math.max(waitingMs, isRecent ? this.#finishedWaitMs : 0);
   }
 
-  /** Records how late one of the node's timers fired. */
+  /**
+   * Records how late one of the node's timers fired. Measuring this way adds no timer to a
+   * simulated node.
+   */
   timerExpired(lateMs: number): void {
     const window = this.#window();
     const [newest] = this.#peaks;
