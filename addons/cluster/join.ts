@@ -7,7 +7,7 @@ import { asError, parseTimeout } from '../../raft/internal.ts';
 import { admit, isJoined, listsJoiner } from './admit.ts';
 import { callOnce, identify, UnsupportedServerError } from './call-once.ts';
 import { keepTrying } from './keep-trying.ts';
-import { dialAddress, type LocalServer } from './local-server.ts';
+import { dialAddress, isMember, type LocalServer } from './local-server.ts';
 import { IS_JOINED, JOIN, type JoinRequest } from './requests.ts';
 import { readSeeds, type Seeds } from './seeds.ts';
 
@@ -32,14 +32,11 @@ export interface JoinOptions extends TimeoutOptions {
 type Wish = Omit<JoinRequest, 'id' | 'clusterID'>;
 type Leader = LeaderInfo & { readonly clusterID: string };
 
-/**
- * Returns the leader that this server hears from as a member. A non-member may be hearing from the
- * leader of its address's previous owner.
- */
-function ownLeader({ raft, id }: LocalServer): Leader | null {
-  const leader = raft.leaderWithID();
-  const isMember = raft.status().members.some((member) => member.id === id);
-  return isMember && leader.address !== '' ? { ...leader, clusterID: raft.clusterID() } : null;
+/** Returns the leader that this server hears from as a member. */
+function ownLeader(local: LocalServer): Leader | null {
+  const leader = local.raft.leaderWithID();
+  if (leader.address === '' || !isMember(local)) return null;
+  return { ...leader, clusterID: local.raft.clusterID() };
 }
 
 async function askSeed(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {

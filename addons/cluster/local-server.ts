@@ -20,3 +20,11 @@ export function dialAddress({ raft }: LocalServer, { id, address }: LeaderInfo):
   const { trans } = raft.access.dependencies;
   return trans.decodePeer(trans.encodePeer(id, address));
 }
+
+/**
+ * True if this server's latest configuration lists it. A server that is not listed may be hearing
+ * from the leader of its address's previous owner, and may even have installed that one's snapshot.
+ */
+export function isMember({ raft, id }: LocalServer): boolean {
+  return raft.status().members.some((member) => member.id === id);
+}
