@@ -15,7 +15,7 @@ const MAX_UINT64 = 2n ** 64n - 1n;
 
 type Convert = (value: unknown) => unknown;
 
-const directory = userDirectory(['@msgpack/msgpack']);
+const directory = userDirectory();
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
 async function importCode(name: string, code: string) {
