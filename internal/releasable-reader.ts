@@ -1,3 +1,4 @@
+import { isUnshared, markUnshared } from './free-bytes.ts';
 import { RaftError } from './raft-error.ts';
 import { hasMethod } from './type-guards.ts';
 
@@ -14,6 +15,7 @@ export class ReleasableReader implements AsyncIterable<Uint8Array> {
 
   constructor(source: AsyncIterable<Uint8Array>) {
     this.source = source;
+    if (isUnshared(source)) markUnshared(this);
   }
 
   /**

@@ -19,4 +19,4 @@ export { encodeParts, readAppendEntriesResponse } from './network/wire.ts';
 export { readLog } from './network/wire-structs.ts';
 export { newMux } from './stream/mux.ts';
 export { readLogger, readSecret, readTLS } from './stream/read-tls-options.ts';
-export { isReader } from './stream/stream-layer.ts';
+export { isReader, writeOwned } from './stream/stream-layer.ts';

@@ -1,6 +1,7 @@
 import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, ReadableFile } from '../../internal/files/file-system.ts';
+import { markUnshared } from '../../internal/free-bytes.ts';
 import { fillYoungHeap } from '../../internal/gc.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { ClosingReader } from '../../internal/releasable-reader.ts';
@@ -73,6 +74,7 @@ async function* readVerifiedChunks(
 ): AsyncGenerator<Uint8Array, undefined> {
   const checksum = new Crc64();
   let held: Uint8Array | null = null;
+  let yielded: Uint8Array | null = null;
   // Reads the next chunk while the caller handles this one.
   let next = prefetchChunk(file, 0, chunkBytes);
   try {
@@ -82,6 +84,9 @@ async function* readVerifiedChunks(
       position += chunk.length;
       next = prefetchChunk(file, position, chunkBytes);
       if (held !== null) yield held;
+      // The length is zero if the caller has freed that chunk, which it does after a write.
+      fillYoungHeap(yielded?.length ?? 0);
+      yielded = held;
       held = chunk;
       checksum.update(held);
     }
@@ -103,7 +108,6 @@ function prefetchChunk(
   chunkBytes: number,
 ): Promise<Uint8Array> {
   const chunk = new Uint8Array(chunkBytes);
-  fillYoungHeap(chunkBytes);
   const reading = file.read(chunk, position).then((read) => chunk.subarray(0, read));
   reading.catch(() => {});
   return reading;
@@ -129,6 +133,7 @@ export class FileSnapshotReader extends ClosingReader {
   ) {
     super(readVerifiedChunks(file, crc, chunkBytes), () => file.close());
     this.stateFile = stateFile;
+    markUnshared(this);
   }
 
   /** Throws a `RaftError` (`ERR_SNAPSHOT_CLOSED`) if called twice. */

@@ -2,6 +2,7 @@ import { utf8 } from '../../internal/bytes.ts';
 import { invalidArgument } from '../../internal/checks.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, WritableFile } from '../../internal/files/file-system.ts';
+import { markUnshared } from '../../internal/free-bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { isBytes } from '../../internal/type-guards.ts';
@@ -61,6 +62,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   constructor(init: FileSnapshotSinkInit) {
     this.#init = init;
     this.#buffer = new ChunkBuffer(init.chunkBytes ?? CHUNK_BYTES);
+    markUnshared(this);
   }
 
   /**

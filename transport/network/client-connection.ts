@@ -6,7 +6,12 @@ import type { Clock } from '../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
-import { type StreamConnection, type StreamHandler, writeAll } from '../stream/stream-layer.ts';
+import {
+  type StreamConnection,
+  type StreamHandler,
+  writeAll,
+  writeOwned,
+} from '../stream/stream-layer.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 import { type Reader, readRPCReply, VALUES_PER_REPLY, type WireReply } from './wire.ts';
 
@@ -90,10 +95,13 @@ export class ClientConnection implements StreamHandler {
    * Sends the bulk data of the last request, and resolves with its size in bytes. Such a request has
    * a long timeout, so the connection is also closed if the peer accepts no data for `stallMs`
    * (0 for no limit). Rejects if `chunks` throws or the connection closes.
+   *
+   * @param ownsChunks true if nothing else refers to the chunks, so that they can be freed
    */
   async writeBulk(
     chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
     stallMs: number,
+    ownsChunks = false,
   ): Promise<number> {
     const stall = new DeadlineTimer(this.#clock, () => {
       const text = `i/o timeout: ${this.target} accepted no data for ${stallMs} ms`;
@@ -101,9 +109,11 @@ export class ClientConnection implements StreamHandler {
     });
     let writtenBytes = 0;
     for await (const chunk of chunks) {
-      for (let offset = 0; offset < chunk.length; offset += PIECE_BYTES) {
+      const { length } = chunk;
+      for (let offset = 0; offset < length; offset += PIECE_BYTES) {
         if (this.#failure !== null) throw this.#failure;
-        if (this.#stream.write(chunk.subarray(offset, offset + PIECE_BYTES))) continue;
+        const piece = chunk.subarray(offset, offset + PIECE_BYTES);
+        if (ownsChunks ? writeOwned(this.#stream, piece) : this.#stream.write(piece)) continue;
         this.#drained ??= newDeferred();
         if (stallMs > 0) stall.set(stallMs);
         try {
@@ -112,7 +122,7 @@ export class ClientConnection implements StreamHandler {
           stall.cancel();
         }
       }
-      writtenBytes += chunk.length;
+      writtenBytes += length;
     }
     return writtenBytes;
   }

@@ -1,3 +1,4 @@
+import { freeBytes } from '../../internal/free-bytes.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Scanner } from '../../internal/msgpack/scan.ts';
 
@@ -36,6 +37,12 @@ export class ReceiveBuffer {
   readonly #scanner = new Scanner();
   /** Number of values that the current scan looks for, or 0 if no scan is in progress. */
   #expectedValues = 0;
+  readonly #ownsChunks: boolean;
+
+  /** @param ownsChunks true if nothing else refers to a pushed chunk, so that it can be freed */
+  constructor(ownsChunks = false) {
+    this.#ownsChunks = ownsChunks;
+  }
 
   /** Number of unread bytes. */
   get length(): number {
@@ -55,6 +62,7 @@ export class ReceiveBuffer {
     if (this.#end + chunk.length > this.#bytes.length) this.#reserve(chunk.length);
     this.#bytes.set(chunk, this.#end);
     this.#end += chunk.length;
+    if (this.#ownsChunks) freeBytes(chunk);
   }
 
   /** Returns the first unread byte, or `undefined` if the buffer is empty. */
@@ -82,21 +90,13 @@ export class ReceiveBuffer {
     return decoder;
   }
 
-  /** Consumes up to `limit` bytes. Returns a copy, unless they are all the unread bytes. */
+  /** Consumes up to `limit` bytes. Returns a copy, unless they are the rest of a pushed chunk. */
   takeBytes(limit: number): Uint8Array {
     const count = Math.min(limit, this.length);
-    if (count === this.length) return this.#takeAll();
-    const copy = new Uint8Array(count);
-    copy.set(this.#bytes.subarray(this.#start, this.#start + count));
+    const view = this.#bytes.subarray(this.#start, this.#start + count);
+    const bytes = count === this.length && !this.#ownsBuffer ? view : new Uint8Array(view);
     this.#consume(count);
-    return copy;
-  }
-
-  #takeAll(): Uint8Array {
-    const all = this.#bytes.subarray(this.#start, this.#end);
-    this.#ownsBuffer = false;
-    this.#consume(all.length);
-    return all;
+    return bytes;
   }
 
   #consume(count: number): void {
@@ -116,6 +116,7 @@ export class ReceiveBuffer {
     const fits = isReusable && 2 * (this.length + count) <= this.#bytes.length;
     const buffer = fits ? this.#bytes : allocate(this.length + count);
     buffer.set(this.#bytes.subarray(this.#start, this.#end));
+    if (!fits && (this.#ownsBuffer || this.#ownsChunks)) freeBytes(this.#bytes);
     this.#end = this.length;
     this.#start = 0;
     this.#bytes = buffer;

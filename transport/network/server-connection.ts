@@ -1,5 +1,6 @@
 import { utf8ToString } from '../../internal/bytes.ts';
 import { catchRejection } from '../../internal/callbacks.ts';
+import { isUnshared, markUnshared } from '../../internal/free-bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { Encoder, type TimeFormat } from '../../internal/msgpack/encode.ts';
 import { RaftError } from '../../internal/raft-error.ts';
@@ -62,7 +63,9 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   readonly #context: ServerContext;
   readonly #limits: TransportLimits;
   readonly #usage: ConnectionUsage;
-  readonly #buffer = new ReceiveBuffer();
+  /** True if nothing else refers to the chunks that arrive. */
+  readonly #ownsChunks: boolean;
+  readonly #buffer: ReceiveBuffer;
   /** One slot for each request whose reply has not been written yet, oldest first. */
   readonly #slots = new RingBuffer<Slot>();
   #slotBytes = 0;
@@ -85,6 +88,8 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
 
   constructor(stream: StreamConnection, context: ServerContext) {
     this.#stream = stream;
+    this.#ownsChunks = isUnshared(stream);
+    this.#buffer = new ReceiveBuffer(this.#ownsChunks);
     this.#context = context;
     this.#limits = context.limits;
     this.#intervalStartMs = context.clock.monotonicMs();
@@ -224,6 +229,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
         () => this.#applyBackpressure(),
         mayShare,
       );
+      if (this.#ownsChunks) markUnshared(this.#snapshot);
       // Bytes that arrived with the request belong to the snapshot.
       if (this.#buffer.length > 0) this.#snapshot.feed(this.#buffer.takeBytes(command.size));
     }

@@ -1,3 +1,4 @@
+import { isUnshared, markUnshared } from '../../internal/free-bytes.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import {
   guardedHandler,
@@ -5,6 +6,7 @@ import {
   type StreamConnection,
   type StreamHandler,
   writeAll,
+  writeOwned,
 } from './stream-layer.ts';
 
 /**
@@ -29,6 +31,7 @@ export class PeekedConnection implements StreamConnection, StreamHandler {
   constructor(stream: StreamConnection, decide: (firstByte: number | null) => boolean) {
     this.#stream = stream;
     this.#decide = decide;
+    if (isUnshared(stream)) markUnshared(this);
     if (stream.endWriting !== undefined) this.endWriting = () => stream.endWriting?.();
   }
 
@@ -70,6 +73,11 @@ export class PeekedConnection implements StreamConnection, StreamHandler {
 
   write(chunk: Uint8Array): boolean {
     return this.#stream.write(chunk);
+  }
+
+  /** @internal */
+  writeAndFree(chunk: Uint8Array): boolean {
+    return writeOwned(this.#stream, chunk);
   }
 
   writeMany(chunks: readonly Uint8Array[]): boolean {

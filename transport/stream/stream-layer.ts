@@ -1,4 +1,5 @@
 import { catchRejection, checkSyncMethods } from '../../internal/callbacks.ts';
+import { isUnshared, MIN_FREED_BYTES } from '../../internal/free-bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError, hasCause } from '../../raft/errors.ts';
@@ -45,6 +46,8 @@ export interface StreamConnection {
   write(chunk: Uint8Array): boolean;
   /** Sends several chunks using fewer system calls than separate `write` calls would. */
   writeMany?(chunks: readonly Uint8Array[]): boolean;
+  /** @internal Like `write`, and frees `chunk` once it is sent. Call it through `writeOwned`. */
+  writeAndFree?(chunk: Uint8Array): boolean;
   /** Pauses reading until `resume`; a few more bytes may still arrive. */
   pause(): void;
   /** Continues reading after `pause`. */
@@ -186,6 +189,12 @@ const REFUSAL_CODES = ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'] as const;
  */
 export function isRefusal(error: unknown): boolean {
   return hasCause(error, REFUSAL_CODES);
+}
+
+/** Sends a chunk that nothing else refers to, and frees it unless user code can see it. */
+export function writeOwned(stream: StreamConnection, chunk: Uint8Array): boolean {
+  const mayFree = chunk.length >= MIN_FREED_BYTES && isUnshared(stream);
+  return mayFree && stream.writeAndFree ? stream.writeAndFree(chunk) : stream.write(chunk);
 }
 
 /** Sends `chunks`, which must not be modified afterward. Returns false on backpressure. */

@@ -10,7 +10,7 @@ import { maxIncomingConnections } from '../network/open-files.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { type HostLookup, hostLookup } from './host-lookup.ts';
 import { assertDialable, isLoopback, listenOn } from './socket-address.ts';
-import { openSocket, SocketConnection, socketOptions } from './socket-connection.ts';
+import { openSocket, socketOptions, wrapOwnSocket } from './socket-connection.ts';
 import type { StreamConnection, StreamLayer } from './stream-layer.ts';
 
 /**
@@ -37,7 +37,7 @@ export class TCPStreamLayer implements StreamLayer {
     // Use the bind address, not the client's: behind a local proxy, every client looks local.
     const kind = this.isExposed ? 'network' : 'loopback';
     server.on('connection', (socket) => {
-      const connection = new SocketConnection(socket);
+      const connection = wrapOwnSocket(socket);
       connection.origin = { kind };
       this.#accepted.push(connection);
     });

@@ -29,12 +29,7 @@ import { describePeer, MAX_QUOTED_LENGTH, verifiedPeerCertificate } from './peer
 import type { TLSOptions } from './read-tls-options.ts';
 import { Reconnector, trustOf } from './reconnector.ts';
 import { assertDialable, joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
-import {
-  openSocket,
-  SocketConnection,
-  simplifyTLSError,
-  socketOptions,
-} from './socket-connection.ts';
+import { openSocket, simplifyTLSError, socketOptions, wrapOwnSocket } from './socket-connection.ts';
 import type { Origin, StreamConnection, StreamLayer } from './stream-layer.ts';
 import {
   buildServerContext,
@@ -295,7 +290,7 @@ export class TLSStreamLayer implements StreamLayer {
 
   #onSecureConnection(socket: tls.TLSSocket): void {
     try {
-      const connection = new SocketConnection(socket);
+      const connection = wrapOwnSocket(socket);
       connection.origin = this.#authenticate(socket);
       this.#reconnector.track(socket, `from ${socket.remoteAddress} ${connection.origin.name}`);
       this.#accepted.push(connection);

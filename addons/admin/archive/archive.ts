@@ -40,6 +40,10 @@ const META = 'meta.json';
 const STATE = 'state.bin';
 const SUMS = 'SHA256SUMS';
 const MAX_SMALL_FILE_BYTES = 1024 * 1024;
+/** Each chunk passes through the thread pool and several streams. The default is 16 KiB. */
+const ZLIB_OPTIONS = { chunkSize: 1024 * 1024 };
+/** The fastest level. */
+const GZIP_LEVEL = 1;
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
@@ -67,7 +71,11 @@ export async function* writeArchive(backup: Backup): AsyncGenerator<Uint8Array, 
   };
   addAll().then(controller.finalize).catch(controller.error);
   // zlib goes on writing to the buffer of a chunk that it has already returned.
-  for await (const chunk of pipeThrough(readable, createGzip())) yield unpooledCopy(chunk);
+  for await (const chunk of pipeThrough(
+    readable,
+    createGzip({ ...ZLIB_OPTIONS, level: GZIP_LEVEL }),
+  ))
+    yield unpooledCopy(chunk);
 }
 
 async function* hashAndCheckSize(
@@ -105,7 +113,7 @@ export async function readArchive<T>(
   use: (backup: Backup) => Promise<T>,
 ): Promise<T> {
   const { createTarDecoder } = await import('modern-tar');
-  const tar = pipeThrough(tagSourceErrors(source), createGunzip());
+  const tar = pipeThrough(tagSourceErrors(source), createGunzip(ZLIB_OPTIONS));
   try {
     const { readable: files, writable } = createTarDecoder({ strict: true });
     // `files` rejects with the same error.

@@ -1,8 +1,9 @@
-import { wellFormed } from '../../../internal/bytes.ts';
+import { concatBytes, wellFormed } from '../../../internal/bytes.ts';
 import { readValue } from '../../../internal/codec/read-value.ts';
 import type { ValueLimits } from '../../../internal/codec/value-format.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { isBytes } from '../../../internal/type-guards.ts';
 import { ReceiveBuffer } from '../../../transport/portable.ts';
 
 /** The first byte of a request protocol connection; see `docs/maintainers/formats.md`. */
@@ -28,7 +29,10 @@ export class MultipartResult {
   }
 }
 
-/** A byte string that is sent without being copied or joined. Do not modify its chunks. */
+/**
+ * A byte string that is sent without being copied or joined. Do not modify its chunks. A server
+ * frees the chunks of a result once they are sent, so nothing else may refer to those.
+ */
 export class ChunkedBytes {
   readonly chunks: readonly Uint8Array[];
 
@@ -65,6 +69,8 @@ const LENGTH_PREFIX_BYTES = 4;
 /** The msgpack type of a byte string whose length takes four bytes. */
 const BIN32 = 0xc6;
 const BIN32_HEADER_BYTES = 5;
+/** From this size, a byte string has the type {@link BIN32}. */
+export const LONG_BYTES = 2 ** 16;
 /** "HTTP" in ASCII: the start of an HTTP response. */
 const HTTP = 0x48_54_54_50;
 /**
@@ -96,7 +102,12 @@ function withHeader({ id, kind }: Frame, content: Uint8Array, restBytes: number)
 
 /** Encodes a frame: remaining length (4 bytes), ID (4), kind (1), body. */
 export function encodeFrame(frame: Frame): Uint8Array {
-  return withHeader(frame, writeValue(frame.body, BODY_LIMITS), 0);
+  const { body } = frame;
+  // msgpackr would first copy a long byte string into a new buffer of four times its size.
+  if (!(isBytes(body) && body.length >= LONG_BYTES)) {
+    return withHeader(frame, writeValue(body, BODY_LIMITS), 0);
+  }
+  return concatBytes([withHeader(frame, longBytesHeader(body.length), body.length), body]);
 }
 
 /** Like {@link encodeFrame}, but the body may also be {@link ChunkedBytes}. */
@@ -104,17 +115,21 @@ export function encodeChunks(frame: Frame): Uint8Array[] {
   if (!(frame.body instanceof ChunkedBytes)) return [encodeFrame(frame)];
   const { chunks } = frame.body;
   const size = chunks.reduce((sum, { length }) => sum + length, 0);
-  const type = Uint8Array.of(BIN32, size >>> 24, size >>> 16, size >>> 8, size);
-  return [withHeader(frame, type, size), ...chunks];
+  return [withHeader(frame, longBytesHeader(size), size), ...chunks];
+}
+
+/** Returns what precedes a msgpack byte string of {@link LONG_BYTES} or more. */
+export function longBytesHeader(size: number): Uint8Array {
+  return Uint8Array.of(BIN32, size >>> 24, size >>> 16, size >>> 8, size);
 }
 
 /** Decodes a body. A long byte string is a view of `bytes`, which its reader copies from. */
 function decodeContent(bytes: Uint8Array): unknown {
   const { buffer, byteOffset } = bytes;
   const size = bytes.length - BIN32_HEADER_BYTES;
-  const isBytes =
+  const isLong =
     bytes[0] === BIN32 && size >= 0 && new DataView(buffer, byteOffset).getUint32(1) === size;
-  if (!isBytes) return readValue(bytes, BODY_LIMITS);
+  if (!isLong) return readValue(bytes, BODY_LIMITS);
   return new Uint8Array(buffer, byteOffset + BIN32_HEADER_BYTES, size);
 }
 
@@ -122,14 +137,18 @@ function decodeContent(bytes: Uint8Array): unknown {
 export class FrameReader {
   readonly #maxBytesOf: (kind: number) => number;
   readonly #screen: FrameScreen | undefined;
-  readonly #buffer = new ReceiveBuffer();
+  readonly #buffer: ReceiveBuffer;
   /** The header of the frame whose body is incomplete. */
   #head: Omit<ReceivedFrame, 'body'> | null = null;
   /** How much of a rejected frame's body has arrived. */
   #discardedBytes = 0;
 
-  /** @param maxBytesOf returns the frame size limit for a kind */
-  constructor(maxBytesOf: (kind: number) => number, screen?: FrameScreen) {
+  /**
+   * @param maxBytesOf returns the frame size limit for a kind
+   * @param ownsChunks true if nothing else refers to a pushed chunk, so that it can be freed
+   */
+  constructor(maxBytesOf: (kind: number) => number, screen?: FrameScreen, ownsChunks = false) {
+    this.#buffer = new ReceiveBuffer(ownsChunks);
     this.#maxBytesOf = maxBytesOf;
     this.#screen = screen;
   }

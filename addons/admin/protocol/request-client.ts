@@ -1,5 +1,6 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
 import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
+import { isUnshared } from '../../../internal/free-bytes.ts';
 import { RaftError, receivedError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
@@ -54,7 +55,7 @@ class OutboundConnection implements StreamHandler {
   readonly #introductionKind: number | undefined;
   readonly #multipart: RequestClientOptions['multipart'];
   readonly #noResponseHint: string;
-  readonly #frames = new FrameReader(() => MAX_RESPONSE_BYTES);
+  readonly #frames: FrameReader;
   readonly #ended: () => void;
   readonly #pending = new Map<number, PendingRequest>();
   readonly #openedMs: number;
@@ -76,6 +77,7 @@ class OutboundConnection implements StreamHandler {
   ) {
     this.#address = address;
     this.#stream = stream;
+    this.#frames = new FrameReader(() => MAX_RESPONSE_BYTES, undefined, isUnshared(stream));
     this.#clock = clock;
     this.#introductionKind = introductionKind;
     this.#multipart = multipart;

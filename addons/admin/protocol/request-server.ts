@@ -1,3 +1,4 @@
+import { isUnshared } from '../../../internal/free-bytes.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { rateLimitLogs } from '../../../internal/log/rate-limit.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -11,8 +12,10 @@ import {
   DEFAULT_STALL_TIMEOUT_MS,
   isReader,
   type LimitedConnection,
+  writeOwned,
 } from '../../../transport/portable.ts';
 import {
+  encodeChunks,
   encodeFrame,
   FrameReader,
   LARGE_REQUEST_BYTES,
@@ -77,9 +80,9 @@ export interface RequestServerOptions {
 
 function encodeResult(id: number, result: unknown): Uint8Array[] {
   const parts = result instanceof MultipartResult ? result.parts : [result ?? null];
-  return parts.map((body, index) => {
+  return parts.flatMap((body, index) => {
     const kind = index === parts.length - 1 ? ResponseKind.Result : ResponseKind.Part;
-    return encodeFrame({ id, kind, body });
+    return encodeChunks({ id, kind, body });
   });
 }
 
@@ -111,6 +114,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     this.#frames = new FrameReader(
       (kind) => options.maxRequestBytes(kind, stream),
       (kind, sizeBytes) => options.screen?.(kind, sizeBytes, stream),
+      isUnshared(stream),
     );
     this.#usage = limits.add(this);
     stream.start(this);
@@ -270,7 +274,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
 
   #write(...frames: Uint8Array[]): void {
     this.#hasWritten = true;
-    for (const frame of frames) if (!this.#stream.write(frame)) this.#isCongested = true;
+    for (const frame of frames) if (!writeOwned(this.#stream, frame)) this.#isCongested = true;
     this.#updateFlowControl();
   }
 

@@ -11,7 +11,7 @@ import {
   orNull,
 } from '../../../internal/validators.ts';
 import { hasCode, openState } from '../../../raft/internal.ts';
-import { readID, readNothing, readPrintable } from './bodies.ts';
+import { encodeOwnedBytes, readID, readNothing, readPrintable } from './bodies.ts';
 import { assertClusterID, ENQUEUE_TIMEOUT_MS } from './members.ts';
 import {
   type AdminTarget,
@@ -116,8 +116,10 @@ export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[]
       target.logger.info(fields, 'sending a backup');
       return meta;
     }),
-    createHandler(READ_BACKUP, ({ stream, offset }) =>
-      slot.use(stream, Download, (download) => download.read(offset)),
+    createHandler(
+      READ_BACKUP,
+      ({ stream, offset }) => slot.use(stream, Download, (download) => download.read(offset)),
+      encodeOwnedBytes,
     ),
     createHandler(END_STREAM, (stream) => slot.end(stream).then(() => null)),
   ];

@@ -1,22 +1,35 @@
 import type { Server } from '../../../index.ts';
-import { readValue } from '../../../internal/codec/read-value.ts';
+import { viewValue } from '../../../internal/codec/read-value.ts';
 import type { ValueLimits } from '../../../internal/codec/value-format.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
+import { fillYoungHeap } from '../../../internal/gc.ts';
 import { escapeName, printable } from '../../../internal/text.ts';
 import { assertBytes, assertString, type Validator } from '../../../internal/validators.ts';
 import { wrapError } from '../../../raft/internal.ts';
+import { ChunkedBytes, LONG_BYTES, longBytesHeader } from '../protocol/frames.ts';
 
 const LIMITS: ValueLimits = { maxDepth: 8, maxElements: 100_000 };
 
 /** Encodes a request or response body as msgpack bytes, because frames allow little nesting. */
 export function encodeBody(value: unknown): Uint8Array {
-  return Uint8Array.from(writeValue(value ?? null, LIMITS));
+  return new Uint8Array(writeValue(value ?? null, LIMITS));
 }
 
-/** Throws `ERR_MALFORMED_MESSAGE` for a body that `read` does not accept. */
+/** Like {@link encodeBody} for a response, but takes ownership of `bytes` instead of copying. */
+export function encodeOwnedBytes(bytes: Uint8Array): Uint8Array | ChunkedBytes {
+  if (bytes.length < LONG_BYTES) return encodeBody(bytes);
+  return new ChunkedBytes([longBytesHeader(bytes.length), bytes]);
+}
+
+/**
+ * Throws `ERR_MALFORMED_MESSAGE` for a body that `read` does not accept. Byte strings in the result
+ * are views of `body`.
+ */
 export function decodeBody<T>(name: string, body: unknown, read: Validator<T>): T {
   try {
-    return read(name, readValue(assertBytes(name, body), LIMITS));
+    const bytes = assertBytes(name, body);
+    fillYoungHeap(bytes.length);
+    return read(name, viewValue(bytes, LIMITS));
   } catch (error) {
     throw wrapError('ERR_MALFORMED_MESSAGE', 'failed to read a message', error);
   }

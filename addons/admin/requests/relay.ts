@@ -1,4 +1,5 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
+import { fillYoungHeap } from '../../../internal/gc.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import {
   assertBytes,
@@ -59,6 +60,9 @@ export const readRaftProbeResult: Validator<RaftProbeResult> = objectOf<RaftProb
   lastIndex: assertFiniteNumber,
 });
 
+/** A relayed request is encoded in a buffer of four times its size, and then copied twice. */
+const BUFFERS_PER_REQUEST_BYTE = 6;
+
 /** Relays requests to members that the caller cannot reach. */
 export class Relay {
   readonly #target: AdminTarget;
@@ -89,7 +93,10 @@ export class Relay {
       if (kind === PROBE_KIND) return encodeBody(await this.#probe(address, timeoutMs));
       const relayed: RelayedRequest = { id, kind, body, caller: name, permission };
       const request = { kind: RELAYED_KIND, body: encodeBody(relayed), timeoutMs };
-      return await client.call(address, request);
+      fillYoungHeap(BUFFERS_PER_REQUEST_BYTE * body.length);
+      const response = await client.call(address, request);
+      fillYoungHeap(response.length);
+      return response;
     } catch (error) {
       if (!(error instanceof DialError && error.isUnreachable)) throw error;
       throw new RaftError('ERR_PEER_UNREACHABLE', error.message);

@@ -5,7 +5,7 @@ import type { Clock } from '../../../internal/time/clock.ts';
 import type { Validator } from '../../../internal/validators.ts';
 import type { AdminStatus } from '../admin-status.ts';
 import type { Progress, ReplicaHealthCheck } from '../diagnosis/health-check.ts';
-import type { MultipartResult } from '../protocol/frames.ts';
+import type { ChunkedBytes, MultipartResult } from '../protocol/frames.ts';
 import type { Dialer } from './admin-client.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 
@@ -74,7 +74,7 @@ export interface Caller {
 /** Handles one kind of request. */
 export interface Handler extends Pick<AdminRequest<never, never>, 'kind' | 'name' | 'permission'> {
   readonly maxBytes?: number;
-  handle(body: unknown, caller: Caller): Promise<Uint8Array | MultipartResult>;
+  handle(body: unknown, caller: Caller): Promise<Uint8Array | ChunkedBytes | MultipartResult>;
 }
 
 /**
@@ -83,11 +83,12 @@ export interface Handler extends Pick<AdminRequest<never, never>, 'kind' | 'name
 export function createHandler<Params, Result>(
   request: AdminRequest<Params, Result>,
   respond: (params: Params, caller: Caller) => Result | Promise<Result>,
+  encode: (result: Result) => Uint8Array | ChunkedBytes = encodeBody,
 ): Handler {
   return {
     ...request,
     handle: async (body, caller) =>
-      encodeBody(await respond(decodeBody(request.name, body, request.readParams), caller)),
+      encode(await respond(decodeBody(request.name, body, request.readParams), caller)),
   };
 }
 

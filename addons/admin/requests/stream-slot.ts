@@ -1,4 +1,6 @@
 import { errors } from '../../../index.ts';
+import { freeBytes, isUnshared } from '../../../internal/free-bytes.ts';
+import { fillYoungHeap } from '../../../internal/gc.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 
@@ -32,17 +34,21 @@ export async function* rechunk(
 ): AsyncGenerator<Uint8Array, void> {
   let chunk = new Uint8Array(CHUNK_BYTES);
   let sizeBytes = 0;
-  for await (let rest of source) {
-    while (rest.length > 0) {
+  const ownsChunks = isUnshared(source);
+  for await (const whole of source) {
+    for (let rest = whole; rest.length > 0; ) {
       const part = rest.subarray(0, CHUNK_BYTES - sizeBytes);
       chunk.set(part, sizeBytes);
       sizeBytes += part.length;
       rest = rest.subarray(part.length);
       if (sizeBytes < CHUNK_BYTES) continue;
       yield chunk;
+      // The length is zero if the chunk has been sent and freed.
+      fillYoungHeap(chunk.length);
       chunk = new Uint8Array(CHUNK_BYTES);
       sizeBytes = 0;
     }
+    if (ownsChunks) freeBytes(whole);
   }
   if (sizeBytes > 0) yield chunk.subarray(0, sizeBytes);
 }

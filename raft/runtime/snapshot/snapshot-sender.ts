@@ -1,4 +1,5 @@
 import { onAbort } from '../../../internal/abort.ts';
+import { isUnshared, markUnshared } from '../../../internal/free-bytes.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { TaskGroup } from '../../../internal/task-group.ts';
@@ -239,5 +240,7 @@ function withReadErrorHandler(
     },
     return: () => held.release().then(() => ({ done: true, value: undefined })),
   };
-  return { [Symbol.asyncIterator]: () => iterator };
+  const watched = { [Symbol.asyncIterator]: () => iterator };
+  if (isUnshared(held)) markUnshared(watched);
+  return watched;
 }
