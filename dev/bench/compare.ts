@@ -28,6 +28,7 @@ import {
   type Results,
   type RowResult,
   serialize,
+  unequalWork,
 } from './report/results.ts';
 
 const EVIDENCE_FILE = join(tmpdir(), `quorate-bench-${process.pid}.log`);
@@ -149,7 +150,9 @@ export async function run(args: string[]): Promise<void> {
     const isIncomplete = [...result.ours, ...result.baselines].some(
       ({ samples }) => samples.length < roundsOf(row, plan),
     );
-    if (isIncomplete) process.exitCode = 1;
+    const mismatch = unequalWork(result);
+    if (mismatch !== null) console.error(mismatch);
+    if (isIncomplete || mismatch !== null) process.exitCode = 1;
   }
   console.log(`${formatFailures(rows)}\n\n${formatEnvironment(results)}`);
   console.error(`finished in ${minutes(process.uptime())}`);

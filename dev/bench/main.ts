@@ -8,7 +8,7 @@ const COMMANDS = new Map<string, () => Promise<{ run(args: string[]): void | Pro
 ]);
 
 const ROWS = [...defaultRows(1), ...extraRows(1)].map(
-  ({ id, name }) => `  ${id.padEnd(18)} ${name}`,
+  ({ id, name }) => `  ${id.padEnd(28)} ${name}`,
 );
 
 const USAGE = `npm run bench -- [OPTIONS]          compares quorate with hashicorp/raft
@@ -20,6 +20,7 @@ npm run bench -- instructions       counts instructions per write with Valgrind;
   --quick      short rounds and small states: shows that the harness works, measures nothing
   --rounds N   rounds of each contender, 5 by default; the slowest rows have fewer
   --seconds N  length of a round under load, 3 by default
+  --scale N    multiplies the sizes in the group "cost" and in write/1k
   --json FILE  output file; a full run defaults to dev/bench/results.json
 
 ${ROWS.join('\n')}`;

@@ -18,6 +18,7 @@ import {
 import { delayRunner } from './delays.ts';
 import { failoverRunner, slowCommandRunner } from './downtime.ts';
 import { sampleLoad } from './load.ts';
+import { operationRunner } from './operation.ts';
 import { costOf } from './process-cost.ts';
 import type { Runner, Sample } from './round.ts';
 import { serviceRunner } from './service.ts';
@@ -176,6 +177,8 @@ export async function nodeTaskRunner(task: NodeTask, who: NodeContender): Promis
       return snapshotRunner(task, who);
     case 'service':
       return serviceRunner(task, who);
+    case 'cost':
+      return operationRunner(task, who);
     case 'cold':
       return freshClusterRunner(who, (made, { seconds }) =>
         measureClients(made, task, { warmUpSeconds: 0, seconds }),

@@ -16,13 +16,17 @@ export interface Sample {
   readonly snapshotMs?: number;
   /** Large-state rows only: heap plus buffers after startup. */
   readonly heapMB?: number;
+  /** Cost rows only, whose `value` is CPU time. */
+  readonly elapsedMs?: number;
+  /** Cost rows only: a description of the outcome, which must be the same on both sides. */
+  readonly work?: string;
   /** Service and snapshot rows, whose `value` is the p99 latency. */
   readonly failedWrites?: number;
   /** The remaining fields belong to the service row. */
   readonly p999Ms?: number;
   readonly peakMB?: number;
   readonly snapshots?: number;
-  /** Full garbage collections on the leader while latency was measured. */
+  /** Full garbage collections on the leader while latency was measured. Cost rows have it too. */
   readonly fullCollections?: number;
 }
 

@@ -24,6 +24,8 @@ export interface NodeContender extends BaseContender {
   readonly hasWorkerFSM?: boolean;
   /** Snapshots are built in another thread, with `withSnapshotWorker`. */
   readonly hasSnapshotWorker?: boolean;
+  /** Backs up and restores the snapshot directory with `tar`, instead of the CLI. */
+  readonly usesTar?: boolean;
   /** The leader asks for a leadership transfer before it stops. */
   readonly transfersFirst?: boolean;
   /** Routes each link through a proxy, which accepts connections even if its node is down. */

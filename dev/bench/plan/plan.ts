@@ -47,25 +47,27 @@ export function parsePlan(args: string[]): Plan {
   const text = { type: 'string' } as const;
   const flag = { type: 'boolean' } as const;
   const texts = { ...text, multiple: true } as const;
-  const options = { quick: flag, all: flag, only: texts, rounds: text, seconds: text, json: text };
+  const numbers = { rounds: text, seconds: text, scale: text };
+  const options = { quick: flag, all: flag, only: texts, json: text, ...numbers };
   const { values } = parseArgs({ args, options });
   const { quick = false, all = false, only, json } = values;
   const { rounds, warmUpSeconds, seconds, divisor } = quick ? QUICK : FULL;
-  const usual = defaultRows(divisor);
+  const scale = positive('scale', values.scale ?? 1);
+  const usual = defaultRows(divisor, scale);
   const known = [...usual, ...extraRows(divisor)];
   const whole = all ? known : usual;
   return {
     rows: only === undefined ? whole : selectRows(only, known),
     rounds: Math.ceil(positive('rounds', values.rounds ?? rounds)),
     length: { warmUpSeconds, seconds: positive('seconds', values.seconds ?? seconds) },
-    json: json ?? (quick || only !== undefined ? null : RESULTS_FILE),
+    json: json ?? (quick || only !== undefined || scale !== 1 ? null : RESULTS_FILE),
     divisor,
   };
 }
 
 /** Measured rounds per contender: more for failovers, which vary widely, and fewer for long rows. */
 export function roundsOf({ kind }: Row, { rounds }: Plan): number {
-  if (['delay', 'snapshot', 'service', 'large', 'install', 'slowCommand'].includes(kind)) {
+  if (['delay', 'snapshot', 'service', 'large', 'install', 'slowCommand', 'cost'].includes(kind)) {
     return Math.min(rounds, MIN_ROUNDS);
   }
   return kind === 'failover' ? Math.ceil(1.4 * rounds) : rounds;
@@ -101,6 +103,8 @@ function costSeconds(row: Row, { length, divisor }: Plan): [setup: number, round
       return [0, 3 + 8 / divisor];
     case 'service':
       return [start + 0.1 * row.seconds, row.seconds];
+    case 'cost':
+      return [0, 0.5 + 1 / divisor];
     case 'failover':
       return [start, 2.5];
     case 'slowCommand':

@@ -4,6 +4,7 @@ import {
   type NodeContender,
   type ReplicaContender,
 } from './contenders.ts';
+import { costComparisons, type Operation } from './operations.ts';
 
 /** Each of `ours` is compared with the fastest baseline. */
 interface Sides<T extends Contender> {
@@ -69,6 +70,8 @@ export type NodeTask =
   | ({ readonly kind: 'delay' } & DelayedLoad)
   | ({ readonly kind: 'snapshot' } & SnapshotLoad)
   | ({ readonly kind: 'service' } & ServiceLoad)
+  /** The CPU time of one operation. */
+  | ({ readonly kind: 'cost' } & Operation)
   /** Load on freshly started processes. */
   | ({ readonly kind: 'cold' } & Clients)
   /** The highest write latency during a leader failover. */
@@ -135,7 +138,7 @@ function fullyTuned(contender: NodeContender): NodeContender {
 }
 
 /** Both sides run with and without tuning their garbage collectors. */
-function writeRows(): Row[] {
+function writeRows(scale: number): Row[] {
   const tunedGo = (tune: typeof batching) => [bolt, go].flatMap((each) => [tune(each), each]);
   const reference = (ours: NodeContender): NodeContender => ({ ...ours, isReference: true });
   const few = {
@@ -150,12 +153,15 @@ function writeRows(): Row[] {
       reference(ours),
     ]),
   };
+  const untuned = { ours: [lmdb, node].map(batching), baselines: [bolt, go].map(fullyTuned) };
+  const medium = load('write/1k', untuned, 'write', 256, Math.ceil(KIB * scale));
   return [
     // A single writer has nothing to batch.
     load('write/1', { ...few, baselines: tunedGo(withTunedGC) }, 'write', 1),
     // With 64 writers, BoltDB can be faster without large batches.
     load('write/64', { ...few, baselines: [withTunedGC(bolt), ...few.baselines] }, 'write', 64),
     load('write/1024', hundreds, 'write', 1024),
+    { ...medium, name: `${medium.name}, no \`tuneGC()\`` },
     load('write/4k', hundreds, 'write', 256, 4 * KIB),
     load('write/64k', few, 'write', 16, 64 * KIB),
   ];
@@ -271,13 +277,26 @@ function largeHeapRows(divisor: number): Row[] {
   ];
 }
 
-/** The published rows. `divisor` scales down logs and states. */
-export function defaultRows(divisor: number): Row[] {
+function costRows(scale: number): Row[] {
+  return costComparisons(scale).flatMap(({ id, title, operation, sides, sizes }) =>
+    sizes.map(({ name, label, ...size }) => ({
+      kind: 'cost',
+      id: `${id}/${name}`,
+      name: `${title}, ${label}`,
+      ...versus(...sides),
+      operation,
+      ...size,
+    })),
+  );
+}
+
+/** The published rows. `divisor` scales down logs and states, and `scale` is `--scale`. */
+export function defaultRows(divisor: number, scale = 1): Row[] {
   const maps = versus<ReplicaContender>(durable, inMemory);
   return [
     ...delayRows(),
     ...snapshotRows(divisor),
-    ...writeRows(),
+    ...writeRows(scale),
     ...[1, 64].map((readers) =>
       load(`read/${readers}`, versus<Contender>(node, go), 'read', readers),
     ),
@@ -299,6 +318,7 @@ export function defaultRows(divisor: number): Row[] {
       keys: 250_000 / divisor,
       bytes: 1000,
     },
+    ...costRows(scale / divisor),
   ];
 }
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Sample } from '../measure/round.ts';
 import type { Series } from '../measure/trial.ts';
 import type { Contender } from '../plan/contenders.ts';
+import { parsePlan } from '../plan/plan.ts';
 import { defaultRows } from '../plan/rows.ts';
 import { renderChart } from './chart.ts';
 import { formatTables } from './report.ts';
@@ -70,7 +71,7 @@ describe('a published run', () => {
 
   it('compares each store only with its counterpart', () => {
     expect(unwrap(formatReadmeSummary(runWith('read/1', [40, 50, 60])))).toMatch(
-      /BoltDB.* no measured workload.* raft-wal.* a single reader .*\(2×\)\.$/,
+      /BoltDB.* no measured workload.* raft-wal.* a single reader .*\(2×\)\.[^×]*$/,
     );
     const slowLMDB = runWith('service/lmdb', [200, 200, 200]);
     expect(unwrap(formatReadmeSummary(slowLMDB))).toMatch(/\(2×\).* raft-wal[^×]*$/);
@@ -116,7 +117,7 @@ describe('a published run', () => {
     expect(formatTargets(rows).includes('not comparable')).toBe(!isCompared);
   });
 
-  it.each(['delay', 'snapshot', 'load'])('requires the %s rows', (omitted) => {
+  it.each(['delay', 'snapshot', 'load', 'cost'])('requires the %s rows', (omitted) => {
     expect(flawsOfRun(allRows.filter(({ kind }) => kind !== omitted)).join()).toContain(
       'is missing',
     );
@@ -128,6 +129,34 @@ describe('a published run', () => {
     expect(flawsOfRun(runWith('service/lmdb', [1, 2, 3], { fullCollections: 0 }))).toEqual([
       'service/lmdb does not span a full garbage collection',
     ]);
+  });
+});
+
+describe('the cost rows', () => {
+  const ID = 'cost/wal/replay/large';
+
+  it('show both sizes on one line, and count against quorate in the README', () => {
+    const rows = runWith(ID, [400, 400, 400]);
+    expect(formatSummary(rows)).toContain(
+      '| replay, WAL | Go, raft-wal | **1** (1,000 × 16 KiB) | **0.25** (16,000 × 16 KiB) |',
+    );
+    expect(unwrap(formatReadmeSummary(rows))).toContain(
+      "4 times Go's CPU time. Go uses less in 1 ",
+    );
+    expect(formatTargets(rows)).toContain('| **0.25** | ≥ 1, **missed**');
+  });
+
+  it('cannot be published if the two sides did different work', () => {
+    const [flaw] = flawsOfRun(runWith(ID, [1, 2, 3], { work: '7 commands' }));
+    expect(flaw).toContain(`${ID} did unequal work: 7 commands`);
+  });
+
+  it('are neither saved nor published at another scale', () => {
+    const { json, rows } = parsePlan(['--scale', '0.5']);
+    expect(json).toBeNull();
+    expect(rows.find(({ id }) => id === ID)).toMatchObject({ count: 8000, entryBytes: 16_384 });
+    const renamed = allRows.map((row, at) => ({ ...row, name: rows[at]?.name ?? '' }));
+    expect(flawsOfRun(renamed)).toContain(`${ID} is missing`);
   });
 });
 

@@ -79,6 +79,11 @@ const SECTIONS = [
     caption:
       'The [experimental](versioning.md#stability-tiers) on-disk map and the in-memory map: writes to three replicas, and a single replica with 250,000 values, of which 3,000 change before each snapshot. Neither uses a snapshot worker thread.',
   },
+  {
+    title: 'CPU time of other operations',
+    ids: /^cost\//,
+    caption: 'See the [method](benchmarks.md#operations). Full GCs are counted only in Node.js.',
+  },
 ];
 
 /** The first column is the one that the ratio compares. */
@@ -106,6 +111,13 @@ function columnsOf(row: RowResult): Column[] {
       ['Failed writes', 'failedWrites'],
     ];
   }
+  if (row.kind === 'cost') {
+    return [
+      ['CPU time, ms', 'value'],
+      ['Elapsed, ms', 'elapsedMs'],
+      ['Full GCs', 'fullCollections'],
+    ];
+  }
   if (row.kind === 'large') {
     return [
       ['Startup, ms', 'value'],
@@ -131,6 +143,7 @@ function columnsOf(row: RowResult): Column[] {
 export function formatValue(series: Series, field: Field, unit = ''): string {
   const values = valuesOf(series, field);
   if (values.length === 0) return 'no result';
+  if (values.every(Number.isNaN)) return '';
   return (
     formatNumber(medianOf(series, field)) +
     unit +

@@ -36,7 +36,7 @@ export function serialize({ rows, ...header }: Results): string {
 }
 
 /** A measured quantity. */
-export type Field = keyof Sample;
+export type Field = Exclude<keyof Sample, 'work'>;
 
 /** A field's value in each round. CPU time is summed over the processes. */
 export function valuesOf({ samples }: Series, field: Field): number[] {
@@ -71,13 +71,21 @@ export function isComparable({ ours, baselines }: RowResult): boolean {
     .every(({ snapshots }) => snapshots === undefined || snapshots === SNAPSHOTS_PER_ROUND);
 }
 
+/** Describes the outcomes of a cost row's rounds if they differ. Otherwise, returns `null`. */
+export function unequalWork({ id, ours, baselines }: RowResult): string | null {
+  const samples = [...ours, ...baselines].flatMap((series) => series.samples);
+  const outcomes = [...new Set(samples.map(({ work }) => work))];
+  return outcomes.length > 1 ? `${id} did unequal work: ${outcomes.join(' vs. ')}` : null;
+}
+
 /** Whether the leader ran a full garbage collection during one of the service's rounds. */
 export function hasFullCollection(series: Series): boolean {
   return totalOf(series, 'fullCollections') > 0;
 }
 
 /** Why a row cannot be published, or `null` if it can. */
-function flawOf({ id, kind, ours, baselines }: RowResult): string | null {
+function flawOf(row: RowResult): string | null {
+  const { id, kind, ours, baselines } = row;
   const all = [...ours, ...baselines];
   if (all.some(({ samples }) => samples.length < MIN_ROUNDS)) {
     return `${id} has fewer than ${MIN_ROUNDS} rounds`;
@@ -85,12 +93,15 @@ function flawOf({ id, kind, ours, baselines }: RowResult): string | null {
   if (kind === 'service' && !all.every(hasFullCollection)) {
     return `${id} does not span a full garbage collection`;
   }
-  return null;
+  return unequalWork(row);
 }
 
 /** Every reason why a run cannot be published. */
 export function flawsOfRun(rows: readonly RowResult[]): string[] {
-  const missing = defaultRows(1).filter(({ id }) => !rows.some((row) => row.id === id));
+  // A row's name includes its size, so a scaled row does not count.
+  const missing = defaultRows(1).filter(
+    ({ id, name }) => !rows.some((row) => row.id === id && row.name === name),
+  );
   return [
     ...missing.map(({ id }) => `${id} is missing`),
     ...rows.flatMap((row) => flawOf(row) ?? []),

@@ -3,6 +3,7 @@ import type { Series } from '../measure/trial.ts';
 import { contenders, labelOf, settingsOf } from '../plan/contenders.ts';
 import { isEmulated } from '../plan/rows.ts';
 import type { Interval } from '../statistics.ts';
+import { formatCosts, formatReadmeCosts } from './costs.ts';
 import {
   formatFactor,
   formatList,
@@ -33,6 +34,7 @@ const PLAIN_NAMES = new Map([
   ['write/1', 'a single writer on loopback'],
   ['write/64', '64 writers'],
   ['write/1024', 'throughput with 1,024 writers'],
+  ['write/1k', '1 KiB commands without `tuneGC()`'],
   ['write/4k', '4 KiB commands'],
   ['write/64k', '64 KiB commands'],
   ['read/1', 'a single reader with a weaker guarantee'],
@@ -43,7 +45,7 @@ const PLAIN_NAMES = new Map([
 ]);
 /** The README names quorate's wins only in the chart's rows, but all of Go's. */
 const HEADLINE_ROWS = /^(delay\/lan-1|snapshot\/degraded|write\/(1|1024)|recovery\/kill)$/;
-const PUBLISHED_ROWS = /^(?!more\/)/;
+const PUBLISHED_ROWS = /^(?!more\/|cost\/)/;
 
 /** One of our contenders and the Go configuration that it is compared with. */
 export interface Comparison {
@@ -146,6 +148,7 @@ export function formatReadmeSummary(rows: readonly RowResult[]): string {
   const lines = [
     formatPair(rows, 'LMDB against BoltDB', lmdb.store, bolt.name),
     formatPair(rows, 'The WAL against raft-wal', node.store, go.name),
+    ...formatReadmeCosts(rows),
   ];
   if (!rows.every(isComparable)) lines.push('', 'The service results were not comparable.');
   return lines.map((line) => wrap(line)).join('\n');
@@ -159,11 +162,12 @@ function withoutTuneGC({ ours }: RowResult, { contender }: Series): Series | und
 }
 
 /** Follows a row with its results without `tuneGC()`, if those were measured. */
-function withUntunedRow(row: RowResult): RowResult[] {
+export function withUntunedRow(row: RowResult): RowResult[] {
   const ours = comparedSeries(row)
     .flatMap((tuned) => withoutTuneGC(row, tuned) ?? [])
     .map((series) => ({ ...series, contender: { ...series.contender, isReference: false } }));
-  return ours.length === 0 ? [row] : [row, { ...row, name: `${row.name}, no \`tuneGC()\``, ours }];
+  if (ours.length === 0) return [row];
+  return [row, { ...row, id: `${row.id}/untuned`, name: `${row.name}, no \`tuneGC()\``, ours }];
 }
 
 const VERDICTS_CAPTION =
@@ -200,7 +204,8 @@ export function formatSummary(rows: readonly RowResult[]): string {
     ...compare(rows, /^snapshot\/degraded$/, lmdb.store, bolt.name).map(formatSnapshot),
     ...compare(rows, /^service\//).flatMap((each) => [formatService(each), formatMemory(each)]),
   ];
-  return `${wrap(VERDICTS_CAPTION)}\n\n${formatVerdicts(rows)}\n\n${notes.map((line) => wrap(`- ${line}`)).join('\n')}`;
+  const list = notes.map((line) => wrap(`- ${line}`)).join('\n');
+  return [wrap(VERDICTS_CAPTION), formatVerdicts(rows), list, ...formatCosts(rows)].join('\n\n');
 }
 
 /** Compares each of a store's configurations with the next one, which lacks some of its settings. */

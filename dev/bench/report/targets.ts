@@ -1,4 +1,5 @@
 import { contenders } from '../plan/contenders.ts';
+import { costComparisons } from '../plan/operations.ts';
 import { formatNumber, formatRatio, formatTable } from './markdown.ts';
 import {
   comparedSeries,
@@ -10,6 +11,7 @@ import {
   ratioOf,
   totalOf,
 } from './results.ts';
+import { withUntunedRow } from './summary.ts';
 
 const { lmdb, node, bolt, go, durable, inMemory, inlineFSM, workerFSM } = contenders;
 
@@ -31,6 +33,8 @@ const MIN_RATIOS: readonly (readonly [
   ['write/1024', node.name, go.name, 1],
   ['write/4k', node.name, go.name, 1],
   ['write/4k', lmdb.name, go.name, 0.8],
+  ['write/4k/untuned', node.name, go.name, 1.3],
+  ['write/4k/untuned', lmdb.name, bolt.name, 1.3],
   ['write/64k', node.name, go.name, 1],
   ['write/64k', lmdb.name, go.name, 0.8],
   ['worker/1', workerFSM.name, inlineFSM.name, 0.6],
@@ -41,6 +45,11 @@ const MIN_RATIOS: readonly (readonly [
   // The baseline's times grow with the state, so these correspond to 10 and 100 at 1 GB.
   ['durable/large', durable.name, inMemory.name, 2.5],
   ['durable/large', durable.name, inMemory.name, 25, 'snapshotMs'],
+  ...costComparisons(1).flatMap(({ id, sides: [ours, baseline], sizes, target }) =>
+    sizes
+      .filter(({ name, calls }) => name === 'large' || calls !== undefined)
+      .map(({ name }) => [`${id}/${name}`, ours.name, baseline.name, target] as const),
+  ),
 ];
 
 /** The highest acceptable median. Failed writes are summed, so that no round can hide any. */
@@ -48,6 +57,8 @@ const MAX_VALUES: readonly (readonly [id: string, field: Field, max: number])[] 
   ['snapshot/degraded', 'failedWrites', 0],
   ['service/lmdb', 'failedWrites', 0],
   ['durable/large', 'heapMB', 100],
+  ['cost/backup/large', 'fullCollections', 0],
+  ['cost/restore/large', 'fullCollections', 0],
 ];
 
 const mark = (isMet: boolean): string => (isMet ? '' : ', **missed**');
@@ -88,6 +99,6 @@ function linesOf(row: RowResult): string[][] {
 export function formatTargets(rows: readonly RowResult[]): string {
   return formatTable(
     ['Benchmark', 'System', 'Baseline', 'Result', 'Target'],
-    rows.flatMap(linesOf),
+    rows.flatMap((row) => (row.hasLargeHeap ? [row] : withUntunedRow(row))).flatMap(linesOf),
   );
 }

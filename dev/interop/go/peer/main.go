@@ -95,6 +95,10 @@ func run() error {
 }
 
 func main() {
+	if len(os.Args) == 3 && os.Args[1] == "operation" {
+		runOperation(os.Args[2])
+		return
+	}
 	err := run()
 	if err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, err)
