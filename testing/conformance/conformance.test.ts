@@ -61,7 +61,7 @@ it.each([
 const unused = { open: () => expect.fail(), reopen: () => expect.fail(), close() {} };
 
 it.each([
-  ['transport', transportConformance(unused), 14],
+  ['transport', transportConformance(unused), 16],
   ['log store', logStoreConformance(unused), 1],
   ['stable store', stableStoreConformance(unused), 1],
   ['snapshot store', snapshotStoreConformance(unused), 1],

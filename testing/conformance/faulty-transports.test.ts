@@ -6,6 +6,7 @@ import {
   AppendEntriesRequest,
   AppendEntriesResponse,
   isHeartbeat,
+  RequestPreVoteRequest,
   RequestPreVoteResponse,
   RequestVoteRequest,
   type RPCReply,
@@ -82,6 +83,12 @@ function altered(change: (args: AppendEntriesRequest) => Partial<AppendEntriesRe
         caller.appendEntries(id, target, new AppendEntriesRequest({ ...args, ...change(args) })),
     },
   });
+}
+
+function withoutKnownServers<Request extends RequestVoteRequest | RequestPreVoteRequest>(
+  args: Request,
+): Request {
+  return { ...args, rpcHeader: { ...args.rpcHeader, knownServers: null } };
 }
 
 /** A caller that sends the RPC built by `carry` straight to the peer's consumer channel. */
@@ -275,6 +282,18 @@ const faults: Record<string, Fault> = {
   'preserves the header fields that reveal an emptied voter': altered(({ rpcHeader }) => ({
     rpcHeader: { ...rpcHeader, knownServers: null },
   })),
+  'preserves the added header fields in RequestVote': (caller) => ({
+    caller: {
+      requestVote: (id, target, args) =>
+        caller.requestVote(id, target, new RequestVoteRequest(withoutKnownServers(args))),
+    },
+  }),
+  'preserves the added header fields in RequestPreVote': (caller) => ({
+    caller: {
+      requestPreVote: (id, target, args) =>
+        caller.requestPreVote(id, target, new RequestPreVoteRequest(withoutKnownServers(args))),
+    },
+  }),
   'delivers InstallSnapshot data unchanged': withSnapshotStream(async function* (data) {
     for await (const chunk of data) yield chunk.map((byte) => byte ^ 1);
   }),

@@ -289,6 +289,9 @@ async function assertEntriesPreserved(
   assertEqual('request', await responding, { entries });
 }
 
+const knownServers = utf8('{"voters":["a"]}');
+const markedHeader = { ...rpcHeader, isNew: true };
+
 /** Checks for details that a wire protocol designed for Go may not preserve. */
 const encodingChecks: Checks<TransportPair> = {
   async 'distinguishes an empty entry list from null'(pair) {
@@ -312,7 +315,6 @@ const encodingChecks: Checks<TransportPair> = {
   },
 
   'preserves the header fields that reveal an emptied voter': ({ caller, server }) => {
-    const knownServers = utf8('{"voters":["a"]}');
     return assertRoundTrip(
       server,
       new AppendEntriesRequest({
@@ -320,8 +322,26 @@ const encodingChecks: Checks<TransportPair> = {
         term: 1,
         prevLogEntry: 1,
       }),
-      new AppendEntriesResponse({ rpcHeader: { ...rpcHeader, isNew: true }, term: 1 }),
+      new AppendEntriesResponse({ rpcHeader: markedHeader, term: 1 }),
       (args) => caller.appendEntries('id', server.localAddr(), args),
+    );
+  },
+
+  'preserves the added header fields in RequestVote': ({ caller, server }) =>
+    assertRoundTrip(
+      server,
+      new RequestVoteRequest({ rpcHeader: { ...markedHeader, knownServers }, term: 1 }),
+      new RequestVoteResponse({ rpcHeader: markedHeader, term: 1 }),
+      (args) => caller.requestVote('id', server.localAddr(), args),
+    ),
+
+  async 'preserves the added header fields in RequestPreVote'({ caller, server }) {
+    if (!supportsPreVote(caller)) return;
+    await assertRoundTrip(
+      server,
+      new RequestPreVoteRequest({ rpcHeader: { ...markedHeader, knownServers }, term: 1 }),
+      new RequestPreVoteResponse({ rpcHeader: markedHeader, term: 1 }),
+      (args) => caller.requestPreVote('id', server.localAddr(), args),
     );
   },
 };
