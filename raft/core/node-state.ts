@@ -141,12 +141,15 @@ export class NodeState {
 
   /** The voters that this server has found emptied while it had no other leader, or itself. */
   readonly emptiedVoters = new Set<ServerID>();
+  /** Counts the changes of `known` since this node started. */
+  knownVersion = 0;
   /** The last lists from the leader of `term`, which rarely change and so are rarely decoded. */
   lastLists: {
     readonly term: number;
     readonly bytes: Uint8Array | null;
     readonly committed: Configuration;
     readonly namesSelf: boolean;
+    readonly version: number;
   } | null = null;
   /** Caches the header that adds the lists to `base`. */
   leaderHeader: { readonly base: RPCHeader; readonly header: RPCHeader } | null = null;

@@ -237,6 +237,8 @@ export class Progress {
   readmitIndex = 0;
   /** The round at the last unmarked reply or, for an emptied voter, at the first marked one. */
   markRound = 0;
+  /** True if the transport drops this follower's mark. Its lists then leave it out. */
+  hidesMark = false;
   /** The header with the lists that this follower is being sent, and the round when that began. */
   sentLists: { readonly header: RPCHeader; readonly round: number } | null = null;
   /** The round of the latest accepted request that was not a heartbeat. */
@@ -260,6 +262,8 @@ export class Progress {
    * result is being recorded, or the entry at this index must commit first. Null otherwise.
    */
   hold: 'unchecked' | 'recording' | number | null = null;
+  /** The round at which the server's address last changed. */
+  movedRound = 0;
   /** The last entry to send to a removed server, so that it learns of its removal. */
   lastIndexToSend = Number.MAX_SAFE_INTEGER;
   /** True when replication to this server has ended. */

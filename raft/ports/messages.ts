@@ -112,7 +112,10 @@ export class AppendEntriesResponse extends RPCMessage {
   readonly lastLog: number;
   /** True if the follower's log now matches the request. */
   readonly success: boolean;
-  /** True if the request was rejected for a log mismatch, so the leader retries immediately. */
+  /**
+   * True if the request was rejected for a log mismatch, so the leader retries immediately. Unlike
+   * in Go, a voter that has lost its data also sets it when it accepts a request.
+   */
   readonly noRetryBackoff: boolean;
 
   constructor(fields: MessageFields<AppendEntriesResponse>) {

@@ -84,6 +84,30 @@ describe('a join without cluster IDs', () => {
     await nodes.close();
   });
 
+  it("succeeds for a new server that has been waiting at a lost voter's address", async () => {
+    const nodes = new TestCluster();
+    const members: TestNode[] = [];
+    for (const _ of 'abc') members.push(await addImported(nodes, 'abc'));
+    for (const node of members) await restart(nodes, node);
+    const leader = await nodes.leader();
+    const lost = members.find((node) => node !== leader) ?? leader;
+    await nodes.time.result(lost.stop());
+    const fresh = new TestNode(nodes.time, lost.id, 7, {});
+    nodes.nodes[nodes.nodes.indexOf(lost)] = fresh;
+    await restart(nodes, fresh, 'new');
+    const reloadable = { ...leader.raft.reloadableConfig(), trailingLogs: 0 };
+    await leader.raft.reloadConfig(reloadable);
+    for (const text of 'xyz') await nodes.time.result(leader.raft.apply(utf8(text)));
+    await nodes.time.pass(100);
+    await nodes.time.result(leader.raft.snapshot());
+    await nodes.time.pass(1500);
+    expect(fresh.raft.lastIndex()).toBe(0);
+
+    await nodes.time.result(leader.raft.removeServer(lost.id));
+    await nodes.time.result(leader.raft.addVoter('new', fresh.address));
+    await nodes.close();
+  });
+
   it("refuses another cluster's server, whose indexes and terms match", async () => {
     const nodes = new TestCluster();
     const [a, b] = [await addImported(nodes, 'a'), await addImported(nodes, 'bcd')];

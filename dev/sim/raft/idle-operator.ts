@@ -74,6 +74,8 @@ export class IdleOperator {
   readonly #recoveries: Recoveries;
   readonly #replacements: Replacements;
   readonly #timing: IdleTiming;
+  /** The servers that this operator has started empty, which must not be refused for their data. */
+  readonly #emptied = new Set<SimNode>();
   #backtrackedSteps = 0;
 
   constructor(
@@ -147,6 +149,7 @@ export class IdleOperator {
     let leaderHasID = false;
     let nodeHasID = false;
     let disruptors: SimNode[] = [];
+    let mustReplace = false;
     await this.#perform({
       kind: 'add',
       id: node.id,
@@ -159,25 +162,36 @@ export class IdleOperator {
       },
       isDone: (error) => {
         disruptors = this.#disruptorsOf(node, error);
-        return error === null || disruptors.length > 0;
+        const isUnrecorded = !leaderHasID && !nodeHasID && this.#hasUnrecordedData(node, error);
+        mustReplace = disruptors.length > 0 || isUnrecorded;
+        return error === null || mustReplace;
       },
       exemptionFor: (error) =>
         exemptionForRefusal(error, {
-          // Next to Go servers, the leader that began the join may have had an ID that this one lacks.
-          onlyOneHasClusterID:
-            leaderHasID !== nodeHasID || (!leaderHasID && node.world.profile.oldNodes),
+          onlyOneHasClusterID: leaderHasID !== nodeHasID,
           neitherHasClusterID: !leaderHasID && !nodeHasID,
           hasOrphanedEntries: hasOrphanedEntries(node),
           oldClusterID: this.#recoveries.isInOldCluster(node) ? node.clusterID : null,
         }),
     });
-    if (disruptors.length === 0) return;
+    if (!mustReplace) return;
     // As the runbook and the error say: stop the removed servers, and then reset the new one.
     for (const removed of disruptors) this.#cluster.lose(removed, 'kill');
     await this.#timing.sleep(CHANGE_RETRY_TIMEOUTS * this.#timing.electionTimeoutMs);
     const replacement = this.#replacements.replace(this.#cluster, node);
+    this.#emptied.add(replacement);
     replacement.start();
     await this.#add(replacement);
+  }
+
+  /**
+   * Returns true if `addVoter` has refused data that a leader can have sent without recording a
+   * join, as a Go leader does. The runbook then says to replace the server, which must succeed.
+   */
+  #hasUnrecordedData(node: SimNode, error: Error | null): boolean {
+    if (!error?.message.includes('expected an empty server') || this.#emptied.has(node))
+      return false;
+    return node.world.profile.oldNodes;
   }
 
   /**

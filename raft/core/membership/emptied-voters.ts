@@ -39,7 +39,7 @@ export function dropMark(node: NodeState, out: Effects): void {
   const { isNew: _, ...header } = node.self.header;
   node.self.header = header;
   node.emptiedVoters.delete(node.self.id);
-  updateKnown(node, { isNew: false }, out);
+  updateKnown(node, { isNew: false, isBlank: undefined }, out);
 }
 
 /** Returns true if the sender of a message has had data, and has lost it. */
@@ -72,6 +72,19 @@ export function voteCounts(
   return counts;
 }
 
+/** Returns the lists of a request if they replace the `last` ones of its term, and otherwise those. */
+function newestLists(
+  last: NodeState['lastLists'],
+  { knownServers: sent }: RPCHeader,
+): Uint8Array | null {
+  // The leader omits lists that have not changed, and a custom transport may have mangled them.
+  if (sent === undefined || !isBytes(sent) || sent.length === 0) return last?.bytes ?? null;
+  if (last === null) return sent;
+  if (bytesEqual(last.bytes, sent)) return last.bytes;
+  // A request that has timed out can still arrive after later ones.
+  return (decodeLists(sent).version ?? 0) < last.version ? last.bytes : sent;
+}
+
 /**
  * Saves the leader's lists. Its voters are added to the follower's own, because a new leader may have
  * missed one. Returns true if the leader lists this server although it is new.
@@ -84,23 +97,21 @@ export function receiveLists(
 ): boolean {
   const { self, configurations, emptiedVoters } = node;
   let last = node.lastLists?.term === term ? node.lastLists : null;
-  // The leader omits lists that have not changed, and a custom transport may have mangled them.
-  const { knownServers: sent } = rpcHeader;
-  const bytes =
-    sent !== undefined && isBytes(sent) && sent.length > 0 ? sent : (last?.bytes ?? null);
-  const isSame = last !== null && (last.bytes === bytes || bytesEqual(last.bytes, bytes));
-  if (last?.committed !== configurations.committed || !isSame) {
+  const bytes = newestLists(last, rpcHeader);
+  if (last?.committed !== configurations.committed || last.bytes !== bytes) {
     const lists = decodeLists(bytes);
     const { voters, unchecked } = lists;
     // A Go leader checks no nonvoter before it sends entries, and finishes no earlier join.
     const { joining } = lists === NO_LISTS ? node.known : lists;
     const leftOut = newerLeftOut(node.known.leftOut, lists.leftOut);
-    updateKnown(node, { voters: votersWith(node, voters), unchecked, joining, leftOut }, out);
+    const change = { voters: votersWith(node, voters), unchecked, joining, leftOut };
+    updateKnown(node, { ...change, isBlank: undefined }, out);
     last = {
       term,
       bytes,
       committed: configurations.committed,
       namesSelf: voters.includes(self.id),
+      version: lists.version ?? 0,
     };
     node.lastLists = last;
   }
@@ -145,7 +156,7 @@ export function unlistFormerVoters(node: NodeState, out: Effects): void {
  */
 export function appendHeader(node: NodeState, peer: Progress, commitIndex: number): RPCHeader {
   const { self } = node;
-  if (peer.readmitIndex > 0 && commitIndex >= peer.readmitIndex) {
+  if (peer.readmitIndex > 0 ? commitIndex >= peer.readmitIndex : peer.hidesMark) {
     return headerWithout(node, peer.server.id);
   }
   if (node.leaderHeader?.base !== self.header) {
@@ -158,7 +169,10 @@ export function appendHeader(node: NodeState, peer: Progress, commitIndex: numbe
   return mayOmit && peer.acceptedRound > peer.sentLists.round ? self.header : header;
 }
 
-function headerWithout({ self, known }: NodeState, readmitted: ServerID | null): RPCHeader {
+function headerWithout(
+  { self, known, knownVersion: version }: NodeState,
+  readmitted: ServerID | null,
+): RPCHeader {
   const voters = [self.id, ...known.voters].filter((id) => id !== readmitted);
-  return { ...self.header, knownServers: encodeLists({ ...known, voters }) };
+  return { ...self.header, knownServers: encodeLists({ ...known, voters, version }) };
 }

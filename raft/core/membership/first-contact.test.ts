@@ -3,8 +3,10 @@ import {
   commitWith,
   effectsOfKind,
   newLeader,
+  newNode,
   peerOf,
   singleEffect,
+  step,
   stepPeerLoop,
   voters,
 } from '../../../dev/fixtures/core.ts';
@@ -17,8 +19,10 @@ import {
   runMainLoop,
 } from '../../../dev/fixtures/new-server.ts';
 import { ConfigurationChangeCommand as Command } from '../../configuration.ts';
+import { AppendEntriesRequest, type RPCHeader } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
+import { appendHeader } from './emptied-voters.ts';
 
 const sendsTo = (out: Effects, id: string): boolean =>
   effectsOfKind(out, 'sendAppend').some(({ peer }) => peer.server.id === id);
@@ -55,6 +59,40 @@ describe('an unchecked nonvoter', () => {
     const promoted = change(node, 'd', { unchecked: true });
     runMainLoop(node, checked);
     expect([sendsTo(promoted, 'd'), peerOf(node, 'd').hold]).toEqual([true, null]);
+  });
+
+  it('does not pass the check of a new address with a reply from the old one', () => {
+    const { node, probe } = withUnchecked();
+    change(node, 'd', { command: Command.AddNonvoter, serverAddress: 'new:1' });
+    const late = respondToProbe(node, probe);
+    expect(peerOf(node, 'd').hold).toBe('unchecked');
+    respondToProbe(node, singleEffect(late, 'sendHeartbeat'));
+    expect(peerOf(node, 'd').hold).toBe('recording');
+  });
+
+  it('stays checked on a follower that gets an older request late', () => {
+    const { node, probe } = withUnchecked();
+    const header = (): RPCHeader => appendHeader(node, peerOf(node, 'b'), node.commitIndex);
+    const older = header();
+    runMainLoop(node, respondToProbe(node, probe));
+    const follower = newNode({ id: 'b' });
+    const uncheckedAfter = (rpcHeader: RPCHeader, term = 2) => {
+      const request = new AppendEntriesRequest({
+        rpcHeader,
+        term,
+        prevLogEntry: 1,
+        prevLogTerm: 1,
+      });
+      step(follower, { kind: 'appendEntries', request, requestID: 1 });
+      return follower.known.unchecked;
+    };
+    expect([older, header(), older].map((one) => uncheckedAfter(one))).toEqual([
+      ['d'],
+      undefined,
+      undefined,
+    ]);
+    // Each leader counts its own versions.
+    expect(uncheckedAfter(older, 3)).toEqual(['d']);
   });
 
   it('is replicated to as a voter, if the list is older than its promotion', () => {

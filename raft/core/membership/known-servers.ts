@@ -37,10 +37,18 @@ export interface ServerLists {
   readonly leftOut?: LeftOut | undefined;
 }
 
+/** The lists in a request. */
+export interface SentLists extends ServerLists {
+  /** Grows whenever the lists change, and orders those of one term. */
+  readonly version?: number | undefined;
+}
+
 /** The lists, and the mark of the server that stores them. `voters` does not name that server. */
 export interface KnownServers extends ServerLists {
   /** True if this server started empty, and has not caught up with a leader yet. */
   readonly isNew: boolean;
+  /** True until a leader first sends this new server more than a heartbeat. */
+  readonly isBlank?: boolean | undefined;
 }
 
 /** The lists of a server that knows nothing about the others. */
@@ -55,8 +63,12 @@ const LISTS = {
     objectOf<LeftOut>({ ids: readIDs, index: assertIndex, isEnforced: assertBoolean }),
   ),
 };
-const readLists = objectOf<ServerLists>(LISTS);
-const readKnown = objectOf<KnownServers>({ isNew: assertBoolean, ...LISTS });
+const readLists = objectOf<SentLists>({ ...LISTS, version: optional(assertIndex) });
+const readKnown = objectOf<KnownServers>({
+  isNew: assertBoolean,
+  isBlank: optional(assertBoolean),
+  ...LISTS,
+});
 
 /** The record in the stable store, or null before the first start. */
 export const KNOWN_SERVERS = stableRecord('KnownServers', orNull(readKnown), null);
@@ -67,13 +79,19 @@ export function unlessEmpty(ids: readonly ServerID[] = []): readonly ServerID[] 
 }
 
 /** Encodes the value of `RPCHeader.knownServers`. */
-export function encodeLists({ voters, unchecked, joining, leftOut }: ServerLists): Uint8Array {
+export function encodeLists({
+  voters,
+  unchecked,
+  joining,
+  leftOut,
+  version,
+}: SentLists): Uint8Array {
   const enforced = leftOut?.isEnforced ? leftOut : undefined;
-  return utf8(JSON.stringify({ voters, unchecked, joining, leftOut: enforced }));
+  return utf8(JSON.stringify({ voters, unchecked, joining, leftOut: enforced, version }));
 }
 
 /** Ignores malformed lists, so that their sender is treated like a Go leader, which sends none. */
-export function decodeLists(bytes: Uint8Array | null | undefined): ServerLists {
+export function decodeLists(bytes: Uint8Array | null | undefined): SentLists {
   if (!isBytes(bytes)) return NO_LISTS;
   try {
     const lists = readLists('KnownServers', JSON.parse(utf8ToString(bytes)));

@@ -298,6 +298,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
       node.logger.info({ peer: server.id }, 'updating peer');
       returnToProbe(known, out);
       known.mustSend = true;
+      known.movedRound = leadership.round;
     }
     known.server = server;
   }

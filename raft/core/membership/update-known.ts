@@ -7,6 +7,7 @@ export function updateKnown(node: NodeState, change: Partial<KnownServers>, out:
   const known = { ...node.known, ...change };
   if (JSON.stringify(known) === JSON.stringify(node.known)) return;
   node.known = known;
+  node.knownVersion += 1;
   node.leaderHeader = null;
   out.push({ kind: 'persistKnownServers', known });
 }

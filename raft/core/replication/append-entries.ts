@@ -62,7 +62,8 @@ export const onAppendEntries: Handler<'appendEntries'> = (
     applyCommitted(node, commitIndex, out);
   }
   recordLeaderContact(node, now.ms);
-  replyToAppendEntries(node, requestID, { success: true, lastLog }, out);
+  // The flag has no other meaning after a success; see `detectHiddenMark`.
+  replyToAppendEntries(node, requestID, { success: true, noRetryBackoff: isEmptied, lastLog }, out);
 };
 
 /** The reply fields chosen by the handler. */

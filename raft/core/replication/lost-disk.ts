@@ -58,6 +58,15 @@ function awaitReadmission(node: NodeState, sent: PeerReply, out: Effects): void 
 }
 
 /**
+ * Notices a custom transport that delivers the list but drops the mark. The voter would wait forever
+ * for a readmission, so it also sets `noRetryBackoff`, a field that Go has, when it accepts a request.
+ */
+export function detectHiddenMark(peer: Progress, reply: AppendEntriesResponse): void {
+  if (reply.success && reply.noRetryBackoff && reply.rpcHeader.isNew !== true)
+    peer.hidesMark = true;
+}
+
+/**
  * Notes that a follower has dropped its mark, so that it can be listed. The request must be one
  * that ends the mark, because a custom transport may hide the mark itself.
  */

@@ -124,6 +124,11 @@ function startsFromSnapshot(node: NodeState, peer: Progress): boolean {
 function sendSnapshot(node: NodeState, peer: Progress, out: Effects): void {
   if (peer.removedFromConfiguration) return endReplication(peer, out);
   returnToProbe(peer, out);
+  // The member's empty replacement may have its address by now. It would install the snapshot, and
+  // without a cluster ID its join would then be refused. The next heartbeat reply ends the backoff.
+  if (node.clusterID === '' && peer.joining === null && peer.heartbeatFailures > 0) {
+    return backOff(peer, out);
+  }
   peer.state = 'snapshot';
   peer.snapshotIndex = node.snapshotIndex;
   peer.leadership.round += 1;

@@ -9,6 +9,7 @@ import { updateCampaignGuard } from '../election/campaign-guard.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
+import { updateKnown } from '../membership/update-known.ts';
 import type { NodeState } from '../node-state.ts';
 import type { NewSnapshot, RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
@@ -93,6 +94,7 @@ function receive(
       size: request.size,
     };
     updateCampaignGuard(node, { term: request.term, commitIndex: null }, out);
+    updateKnown(node, { isBlank: undefined }, out);
     node.installation = snapshot;
     out.push({ kind: 'receiveSnapshot', ...snapshot });
   } catch (error) {

@@ -14,10 +14,13 @@ export async function readKnownServers(
   lastIndex: number,
 ): Promise<KnownServers> {
   const saved = await readRecord(stable, KNOWN_SERVERS);
-  if (saved !== null && (saved.isNew || snapshotIndex > 0 || lastIndex > 0)) return saved;
-  const known = { isNew: snapshotIndex === 0 && lastIndex <= 1, ...NO_LISTS };
+  const hasData = snapshotIndex > 0 || lastIndex > 1;
+  // A blank server can have data only from a rollback to a release that ignores the record.
+  if (hasData && (saved === null || saved.isBlank)) return { isNew: false, ...NO_LISTS };
+  if (saved !== null && (saved.isNew || hasData || lastIndex > 0)) return saved;
+  const known = { isNew: true, isBlank: true, ...NO_LISTS };
   // Without the record, its first entries would make a new server look intact.
-  if (known.isNew) await writeRecord(stable, KNOWN_SERVERS, known);
+  await writeRecord(stable, KNOWN_SERVERS, known);
   return known;
 }
 

@@ -5,7 +5,12 @@ import { newInmemTransportWithTimeout } from '../../../transport/inmem-transport
 import { bootstrapCluster } from '../../bootstrap.ts';
 import { Configuration } from '../../configuration.ts';
 import { KNOWN_SERVERS } from '../../core/membership/known-servers.ts';
-import { AppendEntriesRequest, type RPCHeader } from '../../ports/messages.ts';
+import { ErrPipelineReplicationNotSupported } from '../../errors.ts';
+import {
+  AppendEntriesRequest,
+  AppendEntriesResponse,
+  type RPCHeader,
+} from '../../ports/messages.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 
 const PRICE =
@@ -180,9 +185,59 @@ describe('a voter that restarts empty under its old ID', () => {
     await nodes.waitForConvergence(1);
     await nodes.close();
   });
+
+  it('is repaired by a leader whose transport drops only the mark', async () => {
+    const { nodes, time, a, b: old } = await started(3);
+    await time.result(a.raft.apply(utf8('precious')));
+    const b = await empty(nodes, old);
+    const send = a.transport.appendEntries.bind(a.transport);
+    a.transport.appendEntriesPipeline = () => Promise.reject(ErrPipelineReplicationNotSupported);
+    a.transport.appendEntries = async (id, address, request) => {
+      const reply = await send(id, address, request);
+      const { isNew: _, ...rpcHeader } = reply.rpcHeader;
+      return new AppendEntriesResponse({ ...reply, rpcHeader });
+    };
+    await start(nodes, b);
+    await nodes.waitForConvergence(1);
+    expect(b.raft.status().emptiedVoters).toEqual([]);
+    await nodes.close();
+  });
+
+  it('serves no read from a snapshot before it is readmitted', async () => {
+    const nodes = await new TestCluster().start(3, () => ({ config: { trailingLogs: 0 } }));
+    const { time } = nodes;
+    const a = await nodes.leader();
+    const [old = a, c = a] = nodes.nodes.filter((node) => node !== a);
+    await time.result(a.raft.apply(utf8('precious')));
+    await time.pass(100);
+    await time.result(a.raft.snapshot());
+    const index = a.raft.lastIndex();
+    const b = await empty(nodes, old);
+    await time.result(c.stop());
+    await start(nodes, b);
+    await time.until(() => b.applied.length > 0);
+    expect(await time.error(b.raft.waitForApplied(index, 1000))).toMatchObject({
+      code: 'ERR_READ_TIMEOUT',
+    });
+    await start(nodes, c);
+    await time.result(b.raft.waitForApplied(index, 10_000));
+    await nodes.close();
+  });
 });
 
 describe('the record of known servers', () => {
+  it('does not mark a server that got its data after a rollback to an earlier release', async () => {
+    const { nodes, time, a, b } = await started(2);
+    const unused = nodes.add();
+    await start(nodes, unused);
+    await time.result(b.stop());
+    // The earlier release leaves the record as the first start wrote it.
+    await b.store.set(KNOWN_SERVERS.key, await unused.store.get(KNOWN_SERVERS.key));
+    await start(nodes, b);
+    await time.result((await nodes.leader([a, b])).raft.apply(utf8('both')));
+    await nodes.close();
+  });
+
   it('is not needed by data from an earlier release, which is intact', async () => {
     const { nodes, time, a, b, c } = await started(3);
     for (const node of [a, b]) await time.result(node.stop());

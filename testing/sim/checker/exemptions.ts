@@ -28,7 +28,7 @@ export type Exemption =
   | 'interrupted-restore'
   /**
    * A member has no cluster ID in a run with Go servers, or `addVoter` refuses data when exactly
-   * one of the leader and the server has a cluster ID, or some leaders in such a run have none.
+   * one of the leader and the server has a cluster ID.
    */
   | 'no-cluster-id'
   /**
