@@ -38,6 +38,12 @@ export function unpooledCopy(bytes: Uint8Array, start = 0, end = bytes.length): 
   return copyingSlice.call(bytes, start, end);
 }
 
+/** Like {@link unpooledCopy}, but returns a plain `Uint8Array`. For copies that are short-lived. */
+export function ownCopy(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  if (end - start > LARGEST_SHARED_BYTES) fillYoungHeap(end - start);
+  return new Uint8Array(bytes.subarray(start, end));
+}
+
 /**
  * Like {@link unpooledCopy}, for internal use. Medium-sized copies share a slab: a separate buffer for
  * each would take four times as long, mostly in garbage collection.

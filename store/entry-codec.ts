@@ -2,10 +2,17 @@ import { copyBytes, utf8ToString } from '../internal/bytes.ts';
 import { throwInvalid } from '../internal/checks.ts';
 import { crc32 } from '../internal/checksum/crc32.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { copyEntryData, ownCopy } from '../internal/slab.ts';
 import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
 import { isBytes, isDate } from '../internal/type-guards.ts';
 import { CORRUPTION_ADVICE } from '../raft/errors.ts';
-import { isLogType, type Log, logTypeToString } from '../raft/ports/log.ts';
+import {
+  isLogType,
+  type Log,
+  logTypeToString,
+  SHARED_READ,
+  type SharedRead,
+} from '../raft/ports/log.ts';
 
 /** Version of the record layout, which is documented in `docs/maintainers/formats.md`. */
 const RECORD_VERSION = 1;
@@ -28,6 +35,9 @@ const SECONDS = 10;
 const NANOSECONDS = 18;
 const ZONE = 22;
 const EXTENSIONS_LENGTH = 26;
+
+/** The size of an entry's record without its extensions and data. */
+export const MIN_RECORD_BYTES = ENVELOPE_BYTES + FIELDS_BYTES;
 
 const HAS_EXTENSIONS = 1;
 const HAS_DATA = 2;
@@ -262,20 +272,40 @@ export function encodeLog(log: Log): KeyedRecord {
   return { key: bytes.subarray(0, KEY_BYTES), record: bytes.subarray(RECORD_HEADER_BYTES) };
 }
 
+/** Creates the mutable parts of a decoded entry, and so decides what they share. */
+export interface Extractor {
+  bytes(record: Uint8Array, start: number, end: number): Uint8Array;
+  time(seconds: number, nanoseconds: number, zone: number | null): Timestamp;
+}
+
+const VIEWS: Extractor = { bytes: plainView, time: sharedTimestamp };
+const SHARED_COPIES: Extractor = { bytes: copyEntryData, time: sharedTimestamp };
+const OWN_COPIES: Extractor = {
+  bytes: ownCopy,
+  time: (seconds, nanoseconds, zone) => new Timestamp(seconds, nanoseconds, zone),
+};
+
 /**
- * Decodes a log entry. `take` extracts `data` and `extensions`; by default they are views of
- * `record`, so the caller must own that buffer. `seed` must match the one used for writing.
+ * Returns the extractor for a store's caller. It copies the bytes once, so the store can reuse the
+ * record's buffer. Entries share memory with each other only for a {@link SHARED_READ}.
+ */
+export function extractorFor(shared: SharedRead | undefined): Extractor {
+  return shared === SHARED_READ ? SHARED_COPIES : OWN_COPIES;
+}
+
+/**
+ * Decodes a log entry. By default, `data` and `extensions` are views of `record`, so the caller
+ * must own that buffer. `seed` must match the one used for writing.
  *
  * Throws `ERR_STORE_VERSION` if a newer release wrote the record, and `ERR_STORE_CORRUPT` if it is
  * corrupt. Both errors include the index.
  */
-export function decodeRecord(index: number, record: Uint8Array, seed = 0, take = plainView): Log {
+export function decodeRecord(index: number, record: Uint8Array, seed = 0, extract = VIEWS): Log {
   checkEnvelope(record, keyChecksum(index, seed), index);
-  const minBytes = ENVELOPE_BYTES + FIELDS_BYTES;
-  if (record.length < minBytes) {
-    throw corrupt(index, `expected ${minBytes} bytes or more, got ${record.length}`);
+  if (record.length < MIN_RECORD_BYTES) {
+    throw corrupt(index, `expected ${MIN_RECORD_BYTES} bytes or more, got ${record.length}`);
   }
-  return decodeBody(index, record, ENVELOPE_BYTES, record.length, take);
+  return decodeBody(index, record, ENVELOPE_BYTES, record.length, extract);
 }
 
 /** Decodes the body from `start` to `end` of a verified record; see {@link decodeRecord}. */
@@ -284,7 +314,7 @@ export function decodeBody(
   record: Uint8Array,
   start: number,
   end: number,
-  take = plainView,
+  extract = VIEWS,
 ): Log {
   const type = record[start + TYPE] ?? 0;
   const flags = record[start + FLAGS] ?? 0;
@@ -300,9 +330,9 @@ export function decodeBody(
     index,
     term,
     type,
-    extensions: (flags & HAS_EXTENSIONS) === 0 ? null : take(record, fieldsEnd, dataStart),
-    data: (flags & HAS_DATA) === 0 ? null : take(record, dataStart, end),
-    appendedAt: sharedTimestamp(
+    extensions: (flags & HAS_EXTENSIONS) === 0 ? null : extract.bytes(record, fieldsEnd, dataStart),
+    data: (flags & HAS_DATA) === 0 ? null : extract.bytes(record, dataStart, end),
+    appendedAt: extract.time(
       getInt64(record, start + SECONDS),
       getUint32(record, start + NANOSECONDS),
       zone,

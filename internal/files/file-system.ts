@@ -58,6 +58,8 @@ export interface FileSystem {
   syncDirectory(path: string): Promise<void>;
   /** @internal True if a file that this process is reading prevents renaming the directory. */
   isHeld?(directory: string): boolean;
+  /** @internal True if the process is at its open file limit, so no idle file should stay open. */
+  isShortOfFiles?(): boolean;
 }
 
 /** A file system that supports in-place writes, as the log store requires. */

@@ -260,4 +260,5 @@ export const nodeFileSystem: EditableFileSystem = Object.freeze({
   remove,
   syncDirectory,
   isHeld,
+  isShortOfFiles: () => reserve.length < RESERVED_FILES,
 });

@@ -5,6 +5,7 @@ import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { changeRecords, commands, listBlocks } from '../../dev/fixtures/store/lmdb-blocks.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
+import type { Log } from '../../raft/ports/log.ts';
 import { encodeUint64 } from '../entry-codec.ts';
 import { newLMDBStore } from './index.ts';
 import { LMDBEnvironment } from './lmdb-environment.ts';
@@ -68,13 +69,38 @@ const dataFile = async () => (await readFile(join(path, 'data.mdb'))).toString('
 describe('blocks', () => {
   it('adds blocks without reading any, and verifies each once in a sequential read', async () => {
     const { store, environment } = await open();
-    const getBinary = vi.spyOn(environment.logs, 'getBinary');
+    const getBinary = vi.spyOn(environment.logs, 'getBinaryFast');
     await store.storeLogs(commands(1, 10));
     await store.storeLogs(commands(11, 20));
     expect(getBinary).not.toHaveBeenCalled();
     expect(await blockRanges()).toBe('1-10 11-20');
     for (const log of commands(1, 20)) expect(store.getLog(log.index)).toEqual(log);
     expect(getBinary.mock.results.filter(({ value }) => value !== undefined)).toHaveLength(2);
+  });
+
+  it.each([100, 3000, 20_000, 40_000, 200_000])(
+    'returns entries of %i B that later reads do not change',
+    async (size) => {
+      const { store } = await open();
+      const logs = commands(1, 12).map((log) => ({
+        ...log,
+        data: new Uint8Array(size).fill(log.index),
+      }));
+      for (const first of [0, 4, 8]) await store.storeLogs(logs.slice(first, first + 4));
+      const own = logs.map(({ index }) => store.getLog(index));
+      const shared = store.getLogRange(1, 12, ALL_BYTES, store.sharedRead);
+      store.getLog(1);
+      await store.close();
+      const bytes = (read: Log[]) => Buffer.concat(read.flatMap(({ data }) => data ?? []));
+      expect([own, shared].map((read) => bytes(read).equals(bytes(logs)))).toEqual([true, true]);
+    },
+  );
+
+  it('does not serve a cached block after a corrupt one has taken its buffer', async () => {
+    const { store } = await openWithCorruption(20);
+    store.getLog(1);
+    expect(() => store.getLog(11)).toThrow(corruption('logs 11 to 20'));
+    expect([store.getLog(2)]).toEqual(commands(2, 2));
   });
 
   it('does not bring back compacted entries when earlier ones are stored', async () => {

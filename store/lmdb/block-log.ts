@@ -1,12 +1,20 @@
-import { utf8 } from '../../internal/bytes.ts';
+import { copyBytes, utf8 } from '../../internal/bytes.ts';
 import { hasCode } from '../../raft/errors.ts';
-import type { Log } from '../../raft/ports/log.ts';
+import type { Log, SharedRead } from '../../raft/ports/log.ts';
 import { collectRange } from '../arguments.ts';
-import { corrupt, decodeUint64, encodeUint64, type KeyedRecord, setInt64 } from '../entry-codec.ts';
+import {
+  corrupt,
+  decodeUint64,
+  type Extractor,
+  encodeUint64,
+  extractorFor,
+  type KeyedRecord,
+  setInt64,
+} from '../entry-codec.ts';
 import { type IndexRange, includes, intersect, rangeOf, subtract } from './index-ranges.ts';
 import type { LMDBEnvironment } from './lmdb-environment.ts';
 import { type BinaryDatabase, readBinary, readError } from './lmdb-errors.ts';
-import { type Batch, describeBlock, encodeBatch, LogBlock } from './log-block.ts';
+import { type Batch, describeBlock, encodeBatch, LogBlock, MAX_BLOCK_BYTES } from './log-block.ts';
 import {
   decodeSummary,
   EMPTY_SUMMARY,
@@ -39,8 +47,9 @@ const lookupKeyView = new DataView(lookupKey.buffer);
 export class BlockLog {
   readonly #environment: LMDBEnvironment;
   #summary: LogSummary;
-  /** The block that was read last. */
+  /** The block that was read last, which lives in `#buffer`. Readers get copies of its entries. */
   #cached: LogBlock | null = null;
+  readonly #buffer = new Uint8Array(MAX_BLOCK_BYTES);
   /**
    * The indexes that survive the write in progress, or `null` if there is no such write or it only
    * appends. Readers can see a transaction shortly before LMDB reports success, and can also see
@@ -70,15 +79,16 @@ export class BlockLog {
   }
 
   /** Returns an entry, or `undefined` if it is not in the log. */
-  get(index: number): Log | undefined {
+  get(index: number, shared?: SharedRead): Log | undefined {
     this.#startRead();
-    return this.#find(index);
+    return this.#find(index, extractorFor(shared));
   }
 
   /** Returns a range of entries; see {@link collectRange}. */
-  getRange(first: number, last: number, maxBytes: number): Log[] | undefined {
+  getRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Log[] | undefined {
     this.#startRead();
-    return collectRange(first, last, maxBytes, (index) => this.#find(index));
+    const extract = extractorFor(shared);
+    return collectRange(first, last, maxBytes, (index) => this.#find(index, extract));
   }
 
   /** Deletes a range, which may be empty, and stores a batch, in one transaction. */
@@ -151,7 +161,7 @@ export class BlockLog {
   #blocksToRewrite(kept: readonly IndexRange[], after: LogSummary): LogBlock[] {
     const cut = new Map<number, LogBlock>();
     const add = (index: number): void => {
-      const block = this.#readBlock(index);
+      const block = this.#readBlock(index, copyBytes);
       if (block === undefined) throw this.#missingBlock(index);
       cut.set(block.last, block);
     };
@@ -177,29 +187,44 @@ export class BlockLog {
     if (this.#keptByPendingWrite !== null) this.#cached = null;
   }
 
-  #find(index: number): Log | undefined {
+  #find(index: number, extract: Extractor): Log | undefined {
     if (!Number.isInteger(index) || !includes(this.#summary.ranges, index)) return undefined;
-    if (this.#cached?.canRead(index)) return this.#cached.entry(index);
-    const block = this.#readBlock(index);
+    const cached = this.#cached;
+    if (cached !== null && index >= cached.first && index <= cached.last) {
+      return cached.entry(index, extract);
+    }
+    this.#cached = null;
+    let isBuffered = false;
+    const block = this.#readBlock(index, (record) => {
+      // A larger block has only one entry, which is copied before the next lookup.
+      isBuffered = record.length <= this.#buffer.length;
+      if (!isBuffered) return record;
+      this.#buffer.set(record);
+      return this.#buffer.subarray(0, record.length);
+    });
     if (block === undefined) {
       if (includes(this.#keptByPendingWrite ?? this.#summary.ranges, index)) {
         throw this.#missingBlock(index);
       }
       return undefined;
     }
-    if (block.first < block.last) this.#cached = block;
-    return block.entry(index);
+    if (isBuffered && block.first < block.last) this.#cached = block;
+    return block.entry(index, extract);
   }
 
-  /** Reads and verifies the block that holds `index`. Returns `undefined` if no block does. */
-  #readBlock(index: number): LogBlock | undefined {
+  /**
+   * Reads and verifies the block that holds `index`. Returns `undefined` if no block does.
+   *
+   * @param keep copies the record out of lmdb-js's memory
+   */
+  #readBlock(index: number, keep: (record: Uint8Array) => Uint8Array): LogBlock | undefined {
     // A lookup is much cheaper than a cursor, and it finds every block of one entry.
     const exact = this.#blockRecord(index);
     const key = exact === undefined ? this.#keyAtOrAfter(index) : index;
     if (key === undefined) return undefined;
     const record = exact ?? this.#blockRecord(key);
     if (record === undefined) return undefined;
-    const block = new LogBlock(key, record, () => this.#describe(index, key));
+    const block = new LogBlock(key, keep(record), () => this.#describe(index, key));
     return block.first <= index ? block : undefined;
   }
 
@@ -234,10 +259,16 @@ export class BlockLog {
     return readBinary(root, utf8(key), `the key "${key}"`, path);
   }
 
+  /** Returns a view that is valid only until the next lookup in any LMDB database. */
   #blockRecord(key: number): Uint8Array | undefined {
     const { logs, path } = this.#environment;
     setInt64(lookupKeyView, 0, key);
-    return readBinary(logs, lookupKey, `log ${key}`, path);
+    try {
+      const bytes = logs.getBinaryFast(lookupKey);
+      return bytes && new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+    } catch (thrown) {
+      throw readError(thrown, `log ${key}`, path);
+    }
   }
 
   #keyAtOrAfter(index: number): number | undefined {

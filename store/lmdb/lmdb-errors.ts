@@ -24,6 +24,8 @@ const FULL_CODES: readonly unknown[] = [
  */
 export interface BinaryDatabase {
   getBinary(key: Uint8Array): Uint8Array | undefined;
+  /** The result is valid until the next read, and its `length` may be less than its `byteLength`. */
+  getBinaryFast(key: Uint8Array): Uint8Array | undefined;
   getKeys(range: {
     readonly start?: Uint8Array;
     readonly end?: Uint8Array;

@@ -4,8 +4,6 @@ import {
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
   type Log,
-  logForCaller,
-  logsForCaller,
   type RangeReadingLogStore,
   SHARED_READ,
   type SharedRead,
@@ -79,10 +77,10 @@ export class LMDBStore
   getLog(index: number, shared?: SharedRead): Log {
     const startMs = performance.now();
     this.assertOpen();
-    const log = this.#log.get(index);
+    const log = this.#log.get(index, shared);
     this.recordReadLatency(startMs);
     if (log === undefined) throw ErrLogNotFound;
-    return logForCaller(log, shared);
+    return log;
   }
 
   /** Returns entries `first` to `last`; see {@link RangeReadingLogStore.getLogRange}. */
@@ -91,9 +89,9 @@ export class LMDBStore
   getLogRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Log[];
   getLogRange(first: number, last: number, maxBytes: number, shared?: SharedRead): Log[] {
     this.assertOpen();
-    const logs = this.#log.getRange(first, last, maxBytes);
+    const logs = this.#log.getRange(first, last, maxBytes, shared);
     if (logs === undefined) throw ErrLogNotFound;
-    return logsForCaller(logs, shared);
+    return logs;
   }
 
   /** Stages a commit index, to be persisted with the next batch of entries. */

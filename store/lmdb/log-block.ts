@@ -3,7 +3,7 @@
  * is documented in `docs/maintainers/formats.md`.
  */
 
-import { allocate, pooledCopy } from '../../internal/slab.ts';
+import { allocate } from '../../internal/slab.ts';
 import { isTracked, type Log } from '../../raft/ports/log.ts';
 import {
   bodyBytes,
@@ -11,6 +11,7 @@ import {
   corrupt,
   decodeBody,
   ENVELOPE_BYTES,
+  type Extractor,
   getInt64,
   getUint32,
   KEY_BYTES,
@@ -38,9 +39,6 @@ const LENGTH_BYTES = 4;
  * whole block.
  */
 export const MAX_BLOCK_BYTES = 65_536 - PAGE_HEADER_BYTES;
-
-/** An entry up to this size is copied out of its block, so that it does not keep the block alive. */
-const MAX_COPIED_BYTES = 1024;
 
 /** The encoded entries of one write. */
 export interface Batch {
@@ -121,12 +119,11 @@ export class LogBlock implements IndexRange {
   readonly #record: Uint8Array;
   /** The offset of each entry's body. */
   readonly #starts: number[] = [];
-  /** The highest index whose entry shares memory with the block, and may have been modified. */
-  #lastShared = 0;
 
   /**
-   * Verifies the record under the key `last`, and takes ownership of it. Throws `ERR_STORE_CORRUPT`
-   * if it is corrupt, and `ERR_STORE_VERSION` if a newer release wrote it.
+   * Verifies the record under the key `last`, which must not change while the block is in use.
+   * Throws `ERR_STORE_CORRUPT` if it is corrupt, and `ERR_STORE_VERSION` if a newer release wrote
+   * it.
    */
   constructor(last: number, record: Uint8Array, what: Subject) {
     this.last = last;
@@ -148,30 +145,14 @@ export class LogBlock implements IndexRange {
     }
   }
 
-  /**
-   * Returns true if the block holds `index` and the entry's bytes cannot have changed since they
-   * were verified. Once {@link entry} has returned a view of the bytes, its caller may have
-   * modified them.
-   */
-  canRead(index: number): boolean {
-    return index >= this.first && index <= this.last && index > this.#lastShared;
-  }
-
-  /**
-   * Decodes an entry. If the entry is large or is the block's only entry, its data is a view of the
-   * block, because a copy would cost more than the rest of the read. See {@link canRead}.
-   */
-  entry(index: number): Log {
+  /** Decodes an entry. By default, its data is a view of the block. */
+  entry(index: number, extract?: Extractor): Log {
     const record = this.#record;
     const start = this.#starts[index - this.first];
     if (start === undefined) throw new RangeError(`log ${index} is not in ${describeBlock(this)}`);
     const isOnly = this.first === this.last;
     const end = isOnly ? record.length : start + getUint32(record, start - LENGTH_BYTES);
-    if (!isOnly && end - start <= MAX_COPIED_BYTES) {
-      return decodeBody(index, record, start, end, pooledCopy);
-    }
-    this.#lastShared = Math.max(this.#lastShared, index);
-    return decodeBody(index, record, start, end);
+    return decodeBody(index, record, start, end, extract);
   }
 
   /** Decodes a range of entries; see {@link entry}. */

@@ -1,22 +1,22 @@
 import type { ReadableFile } from '../../internal/files/file-system.ts';
 import { getUint32 } from '../entry-codec.ts';
 
+const EMPTY: Uint8Array = new Uint8Array(0);
+
 /** A sliding read buffer over a file. */
 export class FileWindow {
-  readonly #file: ReadableFile;
-  readonly #minBytes: number;
-  #bytes: Uint8Array = new Uint8Array(0);
+  #buffer = EMPTY;
+  #bytes = EMPTY;
   #start = 0;
-
-  /** @param minBytes the minimum size of a read */
-  constructor(file: ReadableFile, minBytes: number) {
-    this.#file = file;
-    this.#minBytes = minBytes;
-  }
 
   /** The bytes in memory. */
   get bytes(): Uint8Array {
     return this.#bytes;
+  }
+
+  /** The memory that the window holds. */
+  get capacityBytes(): number {
+    return this.#buffer.length;
   }
 
   /** Returns whether the `length` bytes at `offset` are buffered. */
@@ -24,21 +24,33 @@ export class FileWindow {
     return offset >= this.#start && offset + length <= this.#start + this.#bytes.length;
   }
 
-  /** Buffers `length` bytes at `offset`. Returns false if the file is too short. */
-  async load(offset: number, length: number): Promise<boolean> {
-    // Check before allocating: a corrupt length could be gigabytes.
-    if (length > this.#minBytes && offset + length > (await this.#file.size())) return false;
-    const size = Math.max(length, this.#minBytes);
-    const bytes = this.#bytes.length === size ? this.#bytes : new Uint8Array(size);
+  /**
+   * Buffers `length` bytes at `offset`. Returns false if the file is too short.
+   *
+   * @param minBytes the minimum size of the read
+   */
+  async load(file: ReadableFile, offset: number, length: number, minBytes = 0): Promise<boolean> {
+    this.clear();
+    const size = Math.max(length, minBytes);
+    if (size > this.#buffer.length) {
+      // Check before allocating: a corrupt length could be gigabytes.
+      if (length > minBytes && offset + length > (await file.size())) return false;
+      this.#buffer = new Uint8Array(size);
+    }
     let filled = 0;
-    while (filled < bytes.length) {
-      const count = await this.#file.read(bytes.subarray(filled), offset + filled);
+    while (filled < length) {
+      const count = await file.read(this.#buffer.subarray(filled, size), offset + filled);
       if (count === 0) break;
       filled += count;
     }
-    this.#bytes = bytes.subarray(0, filled);
+    this.#bytes = this.#buffer.subarray(0, filled);
     this.#start = offset;
     return filled >= length;
+  }
+
+  /** Forgets the buffered bytes, and keeps their memory for the next `load`. */
+  clear(): void {
+    this.#bytes = EMPTY;
   }
 
   /** Reads a big-endian uint32 at file offset `offset`. */

@@ -75,8 +75,8 @@ export function checkSegmentEnd(path: string, found: SegmentEnd, acknowledged: S
 async function hasSecondFrame(files: FileSystem, path: string, seed: number): Promise<boolean> {
   const file = await files.open(path);
   try {
-    const window = new FileWindow(file, 0);
-    await window.load(0, await file.size());
+    const window = new FileWindow();
+    await window.load(file, 0, await file.size());
     const first = frameAt(window.bytes, 0, seed);
     return first !== null && frameAt(window.bytes, first.end, seed) !== null;
   } finally {

@@ -8,8 +8,9 @@ import type {
 } from '../../internal/files/file-system.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
-import { isTracked, type Log, LogType } from '../../raft/ports/log.ts';
+import { isTracked, type Log, LogType, SHARED_READ } from '../../raft/ports/log.ts';
 import { FileTree, SimDirectory, SimFile } from '../../testing/sim/disk/file-tree.ts';
+import { MAX_CURSORS, MAX_IDLE_FILES } from './read-cache.ts';
 import { SegmentLog } from './segment-log.ts';
 
 const SECTOR_BYTES = 512;
@@ -28,6 +29,9 @@ class Disk implements EditableFileSystem {
   openFiles = 0;
   /** The size of the most recent file write. */
   lastWriteBytes = 0;
+  /** The number of file reads, and of the bytes that they returned. */
+  reads = 0;
+  readBytes = 0;
   /** Makes every read fail. */
   isUnreadable = false;
   /** Delays reads, so that writes overtake them. */
@@ -132,6 +136,8 @@ class Disk implements EditableFileSystem {
         if (this.isSlowToRead) await new Promise((resolve) => setImmediate(resolve));
         const part = file.visible.subarray(position, position + into.length);
         into.set(part);
+        this.reads += 1;
+        this.readBytes += part.length;
         return part.length;
       },
       write: async (bytes, position) => {
@@ -400,5 +406,114 @@ describe('SegmentLog', () => {
     }
     const read = (await Promise.all(reads)).flat();
     expect(labels(read)).toEqual(labels(all.filter(({ index }) => index % 5 === 1)));
+  });
+});
+
+describe('reading a SegmentLog', () => {
+  const entry = (index: number, sizeBytes: number, term = 1): Log => ({
+    index,
+    term,
+    type: LogType.LogCommand,
+    data: new Uint8Array(sizeBytes).fill(index + term),
+    extensions: null,
+    appendedAt: ZERO_TIME,
+  });
+  const batch = (first: number, last: number, sizeBytes: number, term = 1): Log[] =>
+    Array.from({ length: last - first + 1 }, (_, at) => entry(first + at, sizeBytes, term));
+  const readOne = async (log: SegmentLog, index: number) => (await log.read(index, index, 0))[0];
+
+  async function openEmpty(segmentBytes: number) {
+    const disk = new Disk(seededRandom(1));
+    disk.start(Number.POSITIVE_INFINITY);
+    return { disk, log: await open(disk, 'first', segmentBytes) };
+  }
+
+  it('reads ahead for each of several callers that ask for one entry after another', async () => {
+    const { disk, log } = await openEmpty(1 << 20);
+    await log.append(batch(1, 3000, 100));
+    for (let at = 1; at <= 1000; at += 1) {
+      for (const index of [at, 1000 + at, 2000 + at]) {
+        expect((await readOne(log, index))?.index).toBe(index);
+      }
+    }
+    expect(disk.reads).toBeLessThanOrEqual(6);
+  });
+
+  it.each(['written', 'recovered'])('reads little of a large %s frame at random', async (how) => {
+    const { disk, log: written } = await openEmpty(1 << 20);
+    await written.append(batch(1, 3000, 100));
+    const log = how === 'written' ? written : await open(disk, 'second', 1 << 20);
+    for (const index of [2500, 7, 1234]) {
+      disk.readBytes = 0;
+      expect(await readOne(log, index)).toEqual(entry(index, 100));
+      expect(disk.readBytes).toBeLessThan(20_000);
+    }
+  });
+
+  it('does not mistake the space after the last frame for entries appended later', async () => {
+    const { log } = await openEmpty(1 << 20);
+    for (let index = 1; index <= 20; index += 1) {
+      await log.append([entry(index, 100)]);
+      expect(await readOne(log, index)).toEqual(entry(index, 100));
+    }
+  });
+
+  it('does not return entries that were deleted or replaced after it read ahead', async () => {
+    const { log } = await openEmpty(1 << 20);
+    await log.append(batch(1, 20, 100));
+    for (const index of [1, 2, 3]) await readOne(log, index);
+    await log.deleteRange(1, 4);
+    await expect(readOne(log, 4)).rejects.toThrow('log not found');
+    for (const index of [5, 6]) await readOne(log, index);
+    await log.replaceTail(7, batch(7, 20, 100, 2));
+    for (const index of [7, 8]) expect(await readOne(log, index)).toEqual(entry(index, 100, 2));
+    await log.deleteRange(9, 20);
+    await expect(readOne(log, 9)).rejects.toThrow('log not found');
+    await log.append(batch(9, 20, 100, 3));
+    expect(await readOne(log, 9)).toEqual(entry(9, 100, 3));
+  });
+
+  it('fails only the read of a corrupt entry, and reads it again from the file', async () => {
+    const { disk, log } = await openEmpty(1 << 20);
+    for (const written of batch(1, 4, 100)) await log.append([written]);
+    const flip = () => disk.flipBit('segment-1-first', 2 * SECTOR_BYTES + 100);
+    flip();
+    for (const index of [1, 2]) expect(await readOne(log, index)).toEqual(entry(index, 100));
+    await expect(readOne(log, 3)).rejects.toThrow('log 3 is corrupt');
+    flip();
+    expect(await readOne(log, 3)).toEqual(entry(3, 100));
+  });
+
+  it.each([10, 100, 3000, 20_000, 600_000])(
+    'returns entries of %i bytes that later reads do not change',
+    async (sizeBytes) => {
+      const { log } = await openEmpty(64 << 20);
+      const written = batch(1, 2 * MAX_CURSORS + 2, sizeBytes);
+      await log.append(written);
+      const order = [...written, ...written.toReversed()];
+      const found = [];
+      for (const { index } of order) {
+        (await readOne(log, index))?.data?.fill(0);
+        found.push(...(await log.read(index, index, 0, SHARED_READ)));
+      }
+      const bytes = (logs: Log[]) => Buffer.concat(logs.flatMap(({ data }) => data ?? []));
+      expect(bytes(found).equals(bytes(order))).toBe(true);
+    },
+  );
+
+  it('keeps few files open, and none of a deleted segment or a closed log', async () => {
+    const { disk, log } = await openEmpty(6000);
+    const written = batch(1, 12, 4000);
+    for (const one of written) await log.append([one]);
+    expect(await Promise.all(written.map(({ index }) => readOne(log, index)))).toEqual(written);
+    expect(disk.openFiles).toBe(1 + MAX_IDLE_FILES);
+    await log.deleteRange(1, 12);
+    await vi.waitFor(() => expect(disk.openFiles).toBe(0));
+
+    await log.append(batch(1, 5, 100));
+    await Promise.all([readOne(log, 1), readOne(log, 1)]);
+    disk.isSlowToRead = true;
+    await Promise.all([readOne(log, 5), log.close()]);
+    expect(disk.openFiles).toBe(0);
   });
 });

@@ -1,9 +1,9 @@
 import { assert } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
-import { isTracked, type Log } from '../../raft/ports/log.ts';
+import { isTracked, type Log, type SharedRead } from '../../raft/ports/log.ts';
 import { checkConsecutive, checkDeletion } from '../arguments.ts';
-import { corrupt } from '../entry-codec.ts';
+import { corrupt, extractorFor } from '../entry-codec.ts';
 import type { SegmentEnd } from '../stable-keys.ts';
 import {
   checkManifestIsCurrent,
@@ -14,6 +14,7 @@ import {
   type ManifestStore,
   segmentNumber,
 } from './manifest.ts';
+import { ReadCache } from './read-cache.ts';
 import { Segment, type SegmentOptions } from './segment.ts';
 import { frameBytes } from './segment-frame.ts';
 
@@ -50,6 +51,7 @@ export interface SegmentLogOptions extends SegmentOptions {
  */
 export class SegmentLog {
   readonly #options: SegmentLogOptions;
+  readonly #cache: ReadCache;
   #ranges: readonly Range[] = [];
   /** The last segment, to which entries are appended. */
   #active: Segment | null = null;
@@ -61,6 +63,7 @@ export class SegmentLog {
 
   private constructor(options: SegmentLogOptions) {
     this.#options = options;
+    this.#cache = new ReadCache(options.files);
   }
 
   /** Opens the log. Throws `ERR_STORE_CORRUPT` if a segment is missing or corrupt. */
@@ -145,12 +148,12 @@ export class SegmentLog {
 
   /**
    * Reads entries `first` to `last`, stopping at `maxBytes` or the end of the segment. Returns at
-   * least one entry. Throws `ErrLogNotFound` if the range is not in the log.
+   * least one entry. Rejects with `ErrLogNotFound` if the range is not in the log.
    */
-  async read(first: number, last: number, maxBytes: number): Promise<Log[]> {
+  read(first: number, last: number, maxBytes: number, shared?: SharedRead): Promise<Log[]> {
     const range = this.#ranges.find((found) => first >= found.first && first <= found.last);
-    if (range === undefined || last > this.lastIndex) throw ErrLogNotFound;
-    return range.segment.read(first, Math.min(last, range.last), maxBytes);
+    if (range === undefined || last > this.lastIndex) return Promise.reject(ErrLogNotFound);
+    return range.segment.read(first, Math.min(last, range.last), maxBytes, extractorFor(shared));
   }
 
   /**
@@ -158,6 +161,7 @@ export class SegmentLog {
    * last entry is not mistaken for a torn write. No write may be in progress.
    */
   async close(): Promise<void> {
+    await this.#cache.close();
     const open = this.#active;
     // If the write fails or ownership was lost, the next open finds the end by scanning.
     if (open !== null) await this.#commitManifest(this.#ranges, null).catch(() => open.seal());
@@ -172,7 +176,7 @@ export class SegmentLog {
     const present = new Set((await files.list(directory)).map(({ name }) => name));
     const ranges: Range[] = [];
     for (const [name, first, last, commitIndex, tracked] of list) {
-      const segment = new Segment(this.#options, name);
+      const segment = new Segment(this.#options, name, this.#cache);
       if (!present.delete(name)) throw corrupt(segment.path, 'the file is missing');
       const found = last === 0 ? await segment.recover() : { last, commitIndex, tracked };
       if (last === 0)
@@ -216,7 +220,7 @@ export class SegmentLog {
     );
     const { files, directory, owner } = this.#options;
     this.#count += 1;
-    const segment = new Segment(this.#options, `segment-${this.#count}-${owner}`);
+    const segment = new Segment(this.#options, `segment-${this.#count}-${owner}`, this.#cache);
     const spare = this.#spare;
     this.#spare = null;
     try {
@@ -262,6 +266,7 @@ export class SegmentLog {
     const isReusable = segment.sizeBytes > 0 && segment.sizeBytes <= this.#options.segmentBytes;
     this.#removal = this.#removal
       .then(() => segment.waitForReaders())
+      .then(() => this.#cache.forget(segment.path))
       .then(async () => {
         if (isReusable && this.#spare === null && this.#ranges.length < 2) this.#spare = segment;
         else await this.#options.files.remove(segment.path);

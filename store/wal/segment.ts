@@ -1,21 +1,20 @@
 import { assert } from '../../internal/assert.ts';
-import type {
-  EditableFile,
-  EditableFileSystem,
-  ReadableFile,
-} from '../../internal/files/file-system.ts';
+import type { EditableFile, EditableFileSystem } from '../../internal/files/file-system.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { pooledCopy } from '../../internal/slab.ts';
 import { hasCode, wrapError } from '../../raft/errors.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import {
   corrupt,
   decodeRecord,
+  type Extractor,
+  getUint32,
   KEY_BYTES,
+  MIN_RECORD_BYTES,
   RECORD_HEADER_BYTES,
   TWO_TO_32,
 } from '../entry-codec.ts';
 import { FileWindow } from './file-window.ts';
+import { type Cursor, MAX_READ_BYTES, type ReadCache } from './read-cache.ts';
 import {
   checksumSeed,
   FRAME_HEADER_BYTES,
@@ -34,14 +33,12 @@ import {
 const MAX_PREALLOCATE_BYTES = 256 << 10;
 /** The OS page size. Writing a partial page would force the kernel to read it first. */
 const PAGE_BYTES = 4096;
-/** Spacing of the sparse offset index. Ten million 100-byte entries need about 250 KiB. */
-const OFFSET_STEP_BYTES = 64 << 10;
+/** Spacing of the sparse offset index. Ten million 100-byte entries need about 1.5 MiB. */
+const OFFSET_STEP_BYTES = 16 << 10;
 /** Write buffers larger than this, or than a segment, are not reused. */
 const MAX_REUSED_BUFFER_BYTES = 16 << 20;
-/** Minimum read size, unless segments are smaller. */
-const MIN_READ_BYTES = 64 << 10;
-/** Maximum read size, unless a single entry is larger. */
-const MAX_READ_BYTES = 512 << 10;
+/** The size of a first read in a part of the segment that the offset index does not cover. */
+const FIRST_READ_BYTES = 64 << 10;
 
 /** Options that the segments of a log share. */
 export interface SegmentOptions {
@@ -60,6 +57,7 @@ class OffsetIndex {
   readonly #stepBytes: number;
   readonly #indexes: number[] = [];
   readonly #offsets: number[] = [];
+  #nextOffset = 0;
 
   /** @param stepBytes the spacing of indexed offsets, which bounds how far a read must scan */
   constructor(stepBytes: number) {
@@ -68,14 +66,33 @@ class OffsetIndex {
 
   /** Records the offset of entry `index`. Must be called in index order. */
   add(index: number, offset: number): void {
-    const last = this.#offsets.at(-1);
-    if (last !== undefined && offset < last + this.#stepBytes) return;
+    if (offset < this.#nextOffset) return;
+    this.#nextOffset = offset + this.#stepBytes;
     this.#indexes.push(index);
     this.#offsets.push(offset);
   }
 
+  /** Records the offsets of entries `first` to `last`, which form `frame` at offset `start`. */
+  addFrame(first: number, last: number, frame: Uint8Array, start: number): void {
+    this.add(first, start);
+    let at = FRAME_HEADER_BYTES;
+    for (let index = first; index <= last && start + frame.length > this.#nextOffset; index += 1) {
+      this.add(index, start + at);
+      at += RECORD_HEADER_BYTES + getUint32(frame, at + KEY_BYTES);
+    }
+  }
+
   /** Returns the offset from which to scan for entry `index`. */
   before(index: number): number {
+    return this.#offsets[this.#countUpTo(index) - 1] ?? 0;
+  }
+
+  /** Returns an offset at or after the end of entry `index`, if one is known. */
+  after(index: number): number | undefined {
+    return this.#offsets[this.#countUpTo(index)];
+  }
+
+  #countUpTo(index: number): number {
     let low = 0;
     let high = this.#indexes.length;
     while (low < high) {
@@ -83,8 +100,18 @@ class OffsetIndex {
       if ((this.#indexes[middle] ?? 0) <= index) low = middle + 1;
       else high = middle;
     }
-    return this.#offsets[low - 1] ?? 0;
+    return low;
   }
+}
+
+/** A read in progress. */
+interface Read {
+  readonly first: number;
+  readonly last: number;
+  readonly extract: Extractor;
+  readonly logs: Log[];
+  /** What remains of the read's byte limit. */
+  remainingBytes: number;
 }
 
 /**
@@ -95,10 +122,10 @@ export class Segment {
   readonly name: string;
   readonly path: string;
   readonly #files: EditableFileSystem;
+  readonly #cache: ReadCache;
   readonly #seed: number;
   readonly #preallocateBytes: number;
   readonly #maxReusedBufferBytes: number;
-  readonly #minReadBytes: number;
   readonly #maxReadBytes: number;
   readonly #offsets: OffsetIndex;
   /** The file handle for appends, or `null` if the segment is not open for appending. */
@@ -109,15 +136,15 @@ export class Segment {
   #readers = 0;
   #idleWaiters: (() => void)[] = [];
 
-  constructor({ files, directory, segmentBytes }: SegmentOptions, name: string) {
+  constructor({ files, directory, segmentBytes }: SegmentOptions, name: string, cache: ReadCache) {
     this.#preallocateBytes = Math.min(MAX_PREALLOCATE_BYTES, segmentBytes >> 3);
     this.#maxReusedBufferBytes = Math.min(MAX_REUSED_BUFFER_BYTES, segmentBytes + PAGE_BYTES);
-    this.#minReadBytes = Math.min(MIN_READ_BYTES, segmentBytes);
-    this.#maxReadBytes = Math.min(MAX_READ_BYTES, Math.max(MIN_READ_BYTES, segmentBytes));
+    this.#maxReadBytes = Math.min(MAX_READ_BYTES, segmentBytes);
     this.#offsets = new OffsetIndex(Math.min(OFFSET_STEP_BYTES, segmentBytes >> 3));
     this.name = name;
     this.path = files.join(directory, name);
     this.#files = files;
+    this.#cache = cache;
     this.#seed = checksumSeed(name);
   }
 
@@ -143,10 +170,17 @@ export class Segment {
   async recover(): Promise<Omit<SegmentContents, 'frames' | 'end'>> {
     const file = await this.#files.edit(this.path);
     try {
-      const window = new FileWindow(file, 0);
-      await this.#withPathInErrors(async () => window.load(0, await file.size()));
+      const window = new FileWindow();
+      try {
+        await window.load(file, 0, await file.size());
+      } catch (thrown) {
+        throw this.#readError(thrown);
+      }
       const { frames, end, ...found } = readSegment(this.path, window.bytes, this.#seed);
-      for (const [first, start] of frames) this.#offsets.add(first, start);
+      for (const [at, [first, start]] of frames.entries()) {
+        const [next, frameEnd] = frames[at + 1] ?? [found.last + 1, end];
+        this.#offsets.addFrame(first, next - 1, window.view(start, frameEnd), start);
+      }
       const start = frames.at(-1)?.[1] ?? end;
       if (start < end) await file.write(window.bytes.subarray(start, end), start);
       return found;
@@ -174,7 +208,8 @@ export class Segment {
     const bytes = this.#takeBuffer(writtenTo - this.#end);
     writeFrame(logs, commitIndex, bytes, this.#end, this.#seed);
     await this.#file.write(bytes, this.#end);
-    this.#offsets.add(first.index, this.#end);
+    const frame = bytes.subarray(0, sizeBytes);
+    this.#offsets.addFrame(first.index, first.index + (logs.length - 1), frame, this.#end);
     this.#end = end;
     this.#writtenBytes = Math.max(this.#writtenBytes, writtenTo);
   }
@@ -183,17 +218,30 @@ export class Segment {
    * Reads entries `first` to `last`, stopping before their total size exceeds `maxBytes`. Returns
    * at least one entry. The whole range must be in this segment.
    */
-  async read(first: number, last: number, maxBytes: number): Promise<Log[]> {
+  async read(first: number, last: number, maxBytes: number, extract: Extractor): Promise<Log[]> {
+    const read: Read = { first, last, extract, logs: [], remainingBytes: maxBytes };
+    const resumed = this.#cache.resume(this.path, first);
+    const cursor = resumed ?? this.#cache.start(this.path, first, this.#offsets.before(first));
+    // Read ahead only for a caller that continues where it stopped.
+    let readBytes = resumed ? this.#maxReadBytes : this.#firstReadBytes(read, cursor.offset);
     this.#readers += 1;
     try {
-      return await this.#withPathInErrors(async () => {
-        const file = await this.#files.open(this.path);
-        try {
-          return await this.#read(file, first, last, maxBytes);
-        } finally {
-          await file.close();
+      for (
+        let length = this.#decode(cursor, read);
+        length > 0;
+        length = this.#decode(cursor, read)
+      ) {
+        // The cursor outlives this read, so it must not buffer bytes that an append will replace.
+        if (this.#end > 0) readBytes = Math.min(readBytes, this.#end - cursor.offset);
+        if (!(await this.#cache.load(cursor, length, readBytes))) {
+          throw corrupt(cursor.index, 'this or an earlier entry extends past the end of the file');
         }
-      });
+        readBytes = this.#maxReadBytes;
+      }
+      this.#cache.keep(cursor);
+      return read.logs;
+    } catch (thrown) {
+      throw this.#readError(thrown);
     } finally {
       this.#readers -= 1;
       if (this.#readers === 0) for (const wake of this.#idleWaiters.splice(0)) wake();
@@ -214,55 +262,55 @@ export class Segment {
     return new Promise((resolve) => this.#idleWaiters.push(resolve));
   }
 
-  /** Runs `read`, adding the file path to I/O and decoding errors. */
-  async #withPathInErrors<T>(read: () => Promise<T>): Promise<T> {
-    try {
-      return await read();
-    } catch (thrown) {
-      if (hasCode(thrown, 'ENOENT')) throw corrupt(this.path, 'the file is missing');
-      const code = thrown instanceof RaftError ? thrown.code : 'ERR_STORE_READ';
-      throw wrapError(code, `cannot read ${this.path}`, thrown);
-    }
+  /** Adds the file path to an I/O or decoding error. */
+  #readError(thrown: unknown): Error {
+    if (hasCode(thrown, 'ENOENT')) return corrupt(this.path, 'the file is missing');
+    const code = thrown instanceof RaftError ? thrown.code : 'ERR_STORE_READ';
+    return wrapError(code, `cannot read ${this.path}`, thrown);
   }
 
-  async #read(file: ReadableFile, first: number, last: number, maxBytes: number): Promise<Log[]> {
-    const windowBytes = Math.min(Math.max(maxBytes, this.#minReadBytes), this.#maxReadBytes);
-    const window = new FileWindow(file, windowBytes);
-    const load = async (offset: number, length: number): Promise<void> => {
-      if (await window.load(offset, length)) return;
-      throw corrupt(
-        first + logs.length,
-        'this or an earlier entry extends past the end of the file',
-      );
-    };
-    const logs: Log[] = [];
-    let sizeBytes = 0;
-    for (let at = this.#offsets.before(first); first + logs.length <= last; ) {
-      if (!window.has(at, RECORD_HEADER_BYTES)) await load(at, RECORD_HEADER_BYTES);
-      if (window.uint32(at) === FRAME_MAGIC) {
-        at += FRAME_HEADER_BYTES;
+  /** Estimates how many bytes from `offset` a read needs. */
+  #firstReadBytes({ first, last, remainingBytes }: Read, offset: number): number {
+    const firstEnd = this.#offsets.after(first) ?? offset + FIRST_READ_BYTES;
+    const lastEnd = first === last ? firstEnd : (this.#offsets.after(last) ?? Infinity);
+    return Math.min(Math.min(firstEnd + remainingBytes, lastEnd) - offset, this.#maxReadBytes);
+  }
+
+  /**
+   * Decodes the entries that the cursor has buffered. Returns the number of bytes at its offset that
+   * must be loaded to continue, or 0 if the read is complete.
+   */
+  #decode(cursor: Cursor, read: Read): number {
+    const { window } = cursor;
+    while (cursor.index <= read.last) {
+      const at = cursor.offset;
+      if (!window.has(at, RECORD_HEADER_BYTES)) return RECORD_HEADER_BYTES;
+      const high = window.uint32(at);
+      if (high === FRAME_MAGIC) {
+        cursor.offset += FRAME_HEADER_BYTES;
         continue;
       }
-      const index = window.uint32(at) * TWO_TO_32 + window.uint32(at + 4);
+      const index = high * TWO_TO_32 + window.uint32(at + 4);
       if (index === 0) {
-        at = nextSector(at);
+        cursor.offset = nextSector(at);
         continue;
       }
-      const end = at + RECORD_HEADER_BYTES + window.uint32(at + KEY_BYTES);
+      const recordBytes = window.uint32(at + KEY_BYTES);
+      const end = at + RECORD_HEADER_BYTES + recordBytes;
       this.#offsets.add(index, at);
-      if (index >= first) {
-        const expected = first + logs.length;
-        if (index !== expected) throw corrupt(expected, `found log ${index} instead`);
-        if (!window.has(at, end - at)) await load(at, end - at);
+      if (index >= read.first) {
+        if (index !== cursor.index) throw corrupt(cursor.index, `found log ${index} instead`);
+        const sizeBytes = recordBytes - MIN_RECORD_BYTES;
+        if (sizeBytes > read.remainingBytes && read.logs.length > 0) return 0;
+        if (!window.has(at, end - at)) return end - at;
         const record = window.view(at + RECORD_HEADER_BYTES, end);
-        const log = decodeRecord(index, record, this.#seed, pooledCopy);
-        sizeBytes += (log.data?.length ?? 0) + (log.extensions?.length ?? 0);
-        if (sizeBytes > maxBytes && logs.length > 0) break;
-        logs.push(log);
+        read.logs.push(decodeRecord(index, record, this.#seed, read.extract));
+        read.remainingBytes -= sizeBytes;
+        cursor.index += 1;
       }
-      at = end;
+      cursor.offset = end;
     }
-    return logs;
+    return 0;
   }
 
   #takeBuffer(length: number): Uint8Array {

@@ -30,12 +30,12 @@ export interface SegmentEntry {
 /** Yields the frames that have a valid header. The file may be too large for one buffer. */
 async function* framesIn(file: ReadableFile, seed: number): AsyncGenerator<SegmentFrame, void> {
   const sizeBytes = await file.size();
-  let window = new FileWindow(file, 0);
+  let window = new FileWindow();
   const parse = async (start: number, end: number): Promise<SegmentFrame | null> => {
     if (!window.has(start, end - start)) {
       // Use a new buffer, because the caller may still hold records from the previous one.
-      window = new FileWindow(file, Math.min(WINDOW_BYTES, sizeBytes - start));
-      await window.load(start, end - start);
+      window = new FileWindow();
+      await window.load(file, start, end - start, Math.min(WINDOW_BYTES, sizeBytes - start));
     }
     return frameAt(window.view(start, end), start, seed, start);
   };
@@ -50,8 +50,8 @@ async function* framesIn(file: ReadableFile, seed: number): AsyncGenerator<Segme
 
 /** Finds the end of the active segment as startup does, which discards an incomplete last frame. */
 async function findLastIndex(file: ReadableFile, path: string, seed: number): Promise<number> {
-  const window = new FileWindow(file, 0);
-  await window.load(0, await file.size());
+  const window = new FileWindow();
+  await window.load(file, 0, await file.size());
   return readSegment(path, window.bytes, seed).last;
 }
 

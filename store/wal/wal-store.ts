@@ -5,7 +5,6 @@ import {
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
   type Log,
-  logsForCaller,
   type MonotonicLogStore,
   type RangeReadingLogStore,
   SHARED_READ,
@@ -100,9 +99,9 @@ export class WALStore
   ): Promise<Log[]> {
     this.assertOpen();
     const startMs = performance.now();
-    const logs = await this.#log.read(first, last, maxBytes);
+    const logs = await this.#log.read(first, last, maxBytes, shared);
     this.recordReadLatency(startMs);
-    return logsForCaller(logs, shared);
+    return logs;
   }
 
   /** Stages a commit index, to be persisted with the next batch of entries. */
