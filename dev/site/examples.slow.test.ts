@@ -12,7 +12,7 @@ const EXEMPT = {
     WorkerSnapshotSink ReadableSnapshotSink MessageLink LoopbackTransport`,
   'returned by a function that has an example': `TypedFSM TypedRaft Mux TLSStreamLayer
     MessageStreamLayer CowMap CowMapSnapshot LMDBStore WALStore IndexedDBStore Gossip GossipKeys
-    Replica ReplicatedMap SimulatedCluster`,
+    Replica ReplicatedMap SimulatedCluster ClusterMember`,
 };
 const exempt = Object.values(EXEMPT).flatMap((names) => names.split(/\s+/));
 

@@ -87,6 +87,7 @@ it('does not record a rejected start in an empty directory or that of a running 
 it('reports a Raft node startup failure, a corrupt store and an interrupted reset', async () => {
   const path = await temporaryDirectory(onTestFinished);
   const store = await newWALStore({ path });
+  await store.setUint64(Buffer.from('something to lose'), 1);
   const snaps = newInmemSnapshotStore();
   snaps.list = () => {
     throw new Error('the bucket is gone');

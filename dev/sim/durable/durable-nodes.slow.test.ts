@@ -23,7 +23,7 @@ it('reproduces a run with databases from its seed', async () => {
 
 it('lets a node stop if it cannot stage a snapshot that is already stored', async () => {
   const { violation, trace } = await runSimulation({
-    seed: 27,
+    seed: 75,
     nodes: 3,
     durableShare: 1,
     faultIntervalMs: 80,
