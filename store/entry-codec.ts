@@ -288,6 +288,8 @@ const OWN_COPIES: Extractor = {
 /**
  * Returns the extractor for a store's caller. It copies the bytes once, so the store can reuse the
  * record's buffer. Entries share memory with each other only for a {@link SHARED_READ}.
+ *
+ * @internal
  */
 export function extractorFor(shared: SharedRead | undefined): Extractor {
   return shared === SHARED_READ ? SHARED_COPIES : OWN_COPIES;
