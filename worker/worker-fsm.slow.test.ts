@@ -257,6 +257,7 @@ describe('snapshots', () => {
       const chunks = reader[Symbol.asyncIterator]();
       seen.push((await chunks.next()).value.length);
       chunks.next();
+      await chunks.return();
     }`);
     async function* stalled() {
       yield utf8('state');
