@@ -7,7 +7,8 @@
  * input does not change it. {@link DISTANCES} describes a multiple with only eight terms, all
  * byte-aligned, so a byte can be eliminated by XORing it into seven later bytes. The first loop
  * folds 64 bytes at a time this way until only a few thousand remain. The second loop processes
- * those byte by byte with a lookup table.
+ * those byte by byte with a lookup table. In both, each byte collects the seven earlier bytes that
+ * fold into it, because loads are much cheaper than unaligned stores.
  *
  * The module is short enough to assemble by hand. It is laid out in the order of the binary
  * format (https://webassembly.github.io/spec/core/binary/). To review it, read crc64-module.wat,
@@ -23,7 +24,7 @@ const LAST_DISTANCE = 3258;
 /** Bytes folded per iteration: four 16-byte vectors. */
 const STEP = 64;
 
-/** The offset of the input window. The page before it holds the 256-entry lookup table. */
+/** The offset of the input window. The page before it has the lookup table, and ends in zeros. */
 export const WINDOW_OFFSET = 65_536;
 /** The size of the input window. */
 export const WINDOW_BYTES = 4 * 65_536;
@@ -31,21 +32,22 @@ const PAGES = 5;
 
 const I32 = 0x7f;
 const I64 = 0x7e;
-const V128 = 0x7b;
 
 // Indexes of the function's parameters and locals.
 const crc = 0;
 const at = 1;
 const end = 2;
-const cleared = [3, 4, 5, 6] as const;
-const LOCALS = [1, cleared.length, V128];
+/** The address that lies {@link LAST_DISTANCE} before `at`, because offsets cannot be negative. */
+const back = 3;
+const LOCALS = [1, 1, I32];
 
 const get = (variable: number): number[] => [0x20, variable];
 const set = (variable: number): number[] => [0x21, variable];
 const i32 = (value: number): number[] => [0x41, ...signedLeb128(value)];
 /** Below 64 the signed form of a constant is one byte. */
 const i64 = (value: number): number[] => [0x42, value];
-const loadByte = [0x31, 0, 0];
+const loadByte = (offset: number): number[] => [0x31, 0, ...leb128(offset)];
+const storeByte = [0x3c, 0, 0];
 const loadI64 = [0x29, 0, 0];
 const storeI64 = [0x37, 0, 0];
 const loadV128 = (offset: number): number[] => [0xfd, 0x00, 0, ...leb128(offset)];
@@ -70,26 +72,33 @@ const close = 0x0b;
 const advance = (count: number): number[] => [...get(at), ...i32(count), addI32, ...set(at)];
 const bytesLeft = [...get(end), ...get(at), subtractI32, ...i32(LAST_DISTANCE + STEP)];
 
-/** XORs a 16-byte local into memory at the given offset. */
-const add = (part: number, offset: number): number[] =>
-  [get(at), get(at), loadV128(offset), get(part), xorV128, storeV128(offset)].flat();
+const setBack = [...get(at), ...i32(LAST_DISTANCE), subtractI32, ...set(back)];
+
+/** Loads the value at `offset` from `at`, and XORs the seven that fold into it. */
+function collect(load: (offset: number) => number[], combine: number[], offset: number): number[] {
+  const earlier = DISTANCES.map((distance) => load(LAST_DISTANCE - distance + offset));
+  return [get(at), load(offset), ...earlier.flatMap((one) => [get(back), one, combine])].flat();
+}
 
 const foldLoop = [
   [block, bytesLeft, isBelow, breakIf(0)],
   // XOR the current remainder into the next eight bytes.
   [get(at), get(at), loadI64, get(crc), xor, storeI64, i64(0), set(crc)],
   loop,
-  cleared.flatMap((part, i) => [get(at), loadV128(16 * i), set(part)]),
-  DISTANCES.flatMap((distance) => cleared.map((part, i) => add(part, distance + 16 * i))),
+  setBack,
+  [0, 16, 32, 48].flatMap((by) => [get(at), collect(loadV128, xorV128, by), storeV128(by)]),
   [advance(STEP), bytesLeft, isNotBelow, continueIf, close, close],
 ].flat(2);
 
 const tableLoop = [
   [block, loop, get(at), get(end), isNotBelow, breakIf(1)],
+  setBack,
   // Look up the low byte in the table, whose entries are eight bytes each.
-  [get(crc), get(at), loadByte, xor, i64(3), shiftLeft],
+  [get(crc), collect(loadByte, [xor], 0), xor, i64(3), shiftLeft],
   [toI32, i32(255 << 3), andI32, loadI64],
   [get(crc), i64(8), shiftRight, xor, set(crc)],
+  // This byte was not folded, so later ones must not collect it.
+  [get(at), i64(0), storeByte],
   [advance(1), continueLoop, close, close],
 ].flat(2);
 
@@ -128,7 +137,10 @@ declare const WebAssembly: {
   readonly Memory: abstract new () => { readonly buffer: ArrayBuffer };
 };
 
-/** The module's exports. `update` extends the CRC over memory [at, end), overwriting that range. */
+/**
+ * The module's exports. `update` extends the CRC over memory [at, end), overwriting that range. The
+ * {@link LAST_DISTANCE} bytes before `at` must be zero.
+ */
 export interface Crc64Module {
   readonly memory: { readonly buffer: ArrayBuffer };
   readonly update: (crc: bigint, at: number, end: number) => bigint;

@@ -8,7 +8,7 @@ import { ClosingReader } from '../../internal/releasable-reader.ts';
 import { decodeNamedSnapshotMeta, type StoredSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { StateFile } from './state-file.ts';
 
-/** Small enough that checksumming a chunk (at about 4 GB/s) does not block the event loop. */
+/** Small enough that checksumming a chunk does not block the event loop. */
 export const CHUNK_BYTES = 256 * 1024;
 /** Maximum size of meta.json: enough for a configuration of 100,000 servers. */
 const META_LIMIT_BYTES = 16 * 1024 * 1024;
