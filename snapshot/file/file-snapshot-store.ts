@@ -33,10 +33,10 @@ import type { FileWorkers } from './state-file.ts';
 const TEMPORARY_SUFFIX = '.tmp';
 const OUR_TEMPORARY_NAME = /^\d+-\d+-\d+\.tmp$/;
 /**
- * Files of at least this size are verified in a worker thread; for smaller files, starting a thread
- * is not worth the cost.
+ * Files of at least this size are verified in a worker thread. Starting one takes about as much CPU
+ * time as verifying this much, which the main thread does in steps of well under a millisecond.
  */
-const THREAD_CHECKSUM_MIN_BYTES = 8 * 1024 * 1024;
+const THREAD_CHECKSUM_MIN_BYTES = 512 * 1024 * 1024;
 
 /** Dependencies and tuning options for a {@link FileSnapshotStore}. */
 export interface FileSnapshotStoreInit {
