@@ -14,7 +14,8 @@ const unshared = new WeakSet<object>();
 
 /**
  * Declares that a stream or sink of this library neither keeps the chunks that pass through it nor
- * shows them to other code, and that no two chunks that it produces share memory.
+ * shows them to other code, and that no two chunks that it produces share memory. For a buffer, it
+ * declares that only the library has seen it.
  */
 export function markUnshared(carrier: object): void {
   unshared.add(carrier);

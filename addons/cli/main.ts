@@ -1,10 +1,14 @@
 #!/usr/bin/env node
 /** The entry point of the `quorate` CLI. */
 import process from 'node:process';
+import { tuneGC } from '../../internal/gc.ts';
 import { hasCode } from '../../raft/internal.ts';
 import { describeError, run } from './run.ts';
 import { Exit } from './terminal/exit.ts';
 import { processTerminal } from './terminal/terminal.ts';
+
+// The CLI owns its process. With its small heap, V8 would collect it every few MB of a backup.
+if (['backup', 'restore', 'inspect'].includes(process.argv[2] ?? '')) tuneGC();
 
 // If stdout closes early (`| head -1`), a change must still finish and keep its exit code.
 let lostOutput: Error | null = null;

@@ -6,6 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { ReadableStream } from 'node:stream/web';
 import { createGunzip, createGzip } from 'node:zlib';
 import { Configuration, type SnapshotMeta } from '../../../index.ts';
+import { freeBytes } from '../../../internal/free-bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { unpooledCopy } from '../../../internal/slab.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
@@ -42,7 +43,7 @@ const SUMS = 'SHA256SUMS';
 const MAX_SMALL_FILE_BYTES = 1024 * 1024;
 /** Each chunk passes through the thread pool and several streams. The default is 16 KiB. */
 const ZLIB_OPTIONS = { chunkSize: 1024 * 1024 };
-/** The fastest level. */
+/** The fastest level. Backups are somewhat larger than with the default, 6. */
 const GZIP_LEVEL = 1;
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
@@ -63,19 +64,33 @@ export async function* writeArchive(backup: Backup): AsyncGenerator<Uint8Array, 
     ReadableStream.from(chunks).pipeTo(controller.add({ name, size, mode: 0o600, mtime }));
   const addAll = async (): Promise<void> => {
     const text = Buffer.from(encodeInfo(backup));
+    const textSum = sha256(text);
     await add(META, text.length, [text]);
     const hash = createHash('sha256');
     await add(STATE, backup.meta.size, hashAndCheckSize(backup, hash));
-    const sums = Buffer.from(`${sha256(text)}  ${META}\n${hash.digest('hex')}  ${STATE}\n`);
+    const sums = Buffer.from(`${textSum}  ${META}\n${hash.digest('hex')}  ${STATE}\n`);
     await add(SUMS, sums.length, [sums]);
   };
   addAll().then(controller.finalize).catch(controller.error);
+  const gzip = createGzip({ ...ZLIB_OPTIONS, level: GZIP_LEVEL });
+  compress(readable, gzip).catch((error: unknown) => gzip.destroy(asError(error)));
   // zlib goes on writing to the buffer of a chunk that it has already returned.
-  for await (const chunk of pipeThrough(
-    readable,
-    createGzip({ ...ZLIB_OPTIONS, level: GZIP_LEVEL }),
-  ))
-    yield unpooledCopy(chunk);
+  for await (const chunk of gzip) yield unpooledCopy(chunk);
+}
+
+/** Writes chunks that nothing else refers to, and frees each one once zlib has read it. */
+async function compress(chunks: Chunks, gzip: Transform): Promise<void> {
+  // A destroyed stream may never finish its last write.
+  let abort: (error: Error) => void = () => {};
+  gzip.once('close', () => abort(new Error('the archive was closed')));
+  for await (const chunk of chunks) {
+    await new Promise<void>((resolve, reject) => {
+      abort = reject;
+      gzip.write(chunk, (error) => (error ? reject(error) : resolve()));
+    });
+    freeBytes(chunk);
+  }
+  gzip.end();
 }
 
 async function* hashAndCheckSize(
@@ -98,11 +113,6 @@ async function* hashAndCheckSize(
   }
 }
 
-/** Pipes `source` into `transform`. An error in either reaches the reader of the result. */
-function pipeThrough(source: Chunks, transform: Transform): Transform {
-  return pipeline(Readable.from(source, { objectMode: false }), transform, () => {});
-}
-
 /**
  * Decodes an archive, passes the backup to `use`, and closes `source` when `use` settles. Checksums
  * are verified once the state is fully read. Rejects with `ERR_INVALID_BACKUP`, with
@@ -113,7 +123,9 @@ export async function readArchive<T>(
   use: (backup: Backup) => Promise<T>,
 ): Promise<T> {
   const { createTarDecoder } = await import('modern-tar');
-  const tar = pipeThrough(tagSourceErrors(source), createGunzip(ZLIB_OPTIONS));
+  const compressed = Readable.from(tagSourceErrors(source), { objectMode: false });
+  // An error in either stream reaches the reader of `tar`.
+  const tar = pipeline(compressed, createGunzip(ZLIB_OPTIONS), () => {});
   try {
     const { readable: files, writable } = createTarDecoder({ strict: true });
     // `files` rejects with the same error.

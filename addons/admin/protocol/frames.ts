@@ -2,6 +2,7 @@ import { concatBytes, wellFormed } from '../../../internal/bytes.ts';
 import { readValue } from '../../../internal/codec/read-value.ts';
 import type { ValueLimits } from '../../../internal/codec/value-format.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
+import { freeBytes, isUnshared, markUnshared } from '../../../internal/free-bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { ReceiveBuffer } from '../../../transport/portable.ts';
@@ -133,11 +134,17 @@ function decodeContent(bytes: Uint8Array): unknown {
   return new Uint8Array(buffer, byteOffset + BIN32_HEADER_BYTES, size);
 }
 
+/** Frees the received frame that `part` is a view of, unless user code can have seen its memory. */
+export function freeFrameOf(part: Uint8Array): void {
+  if (isUnshared(part.buffer)) freeBytes(new Uint8Array(part.buffer));
+}
+
 /** Reassembles frames from a byte stream. */
 export class FrameReader {
   readonly #maxBytesOf: (kind: number) => number;
   readonly #screen: FrameScreen | undefined;
   readonly #buffer: ReceiveBuffer;
+  readonly #ownsChunks: boolean;
   /** The header of the frame whose body is incomplete. */
   #head: Omit<ReceivedFrame, 'body'> | null = null;
   /** How much of a rejected frame's body has arrived. */
@@ -149,6 +156,7 @@ export class FrameReader {
    */
   constructor(maxBytesOf: (kind: number) => number, screen?: FrameScreen, ownsChunks = false) {
     this.#buffer = new ReceiveBuffer(ownsChunks);
+    this.#ownsChunks = ownsChunks;
     this.#maxBytesOf = maxBytesOf;
     this.#screen = screen;
   }
@@ -181,6 +189,8 @@ export class FrameReader {
   #takeBody(bodyBytes: number): unknown {
     const bytes = this.#buffer.takeBytes(bodyBytes);
     if (this.#buffer.length < bodyBytes) this.#copyRest();
+    const isWhole = bodyBytes >= LONG_BYTES && bodyBytes === bytes.buffer.byteLength;
+    if (isWhole && this.#ownsChunks) markUnshared(bytes.buffer);
     return decodeContent(bytes);
   }
 

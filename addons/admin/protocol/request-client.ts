@@ -6,7 +6,9 @@ import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import type { StreamConnection, StreamHandler, StreamLayer } from '../../../transport/index.ts';
+import { writeOwned } from '../../../transport/portable.ts';
 import {
+  ChunkedBytes,
   encodeChunks,
   type Frame,
   FrameReader,
@@ -123,7 +125,7 @@ class OutboundConnection implements StreamHandler {
       startMs: nowMs,
       parts: kind === this.#multipart?.kind ? [] : null,
     });
-    if (!this.#write(chunks)) this.#congestedSinceMs ??= nowMs;
+    if (!this.#write(chunks, !(body instanceof ChunkedBytes))) this.#congestedSinceMs ??= nowMs;
     return response.promise;
   }
 
@@ -165,11 +167,12 @@ class OutboundConnection implements StreamHandler {
   }
 
   /** Returns false on backpressure. */
-  #write(chunks: readonly Uint8Array[]): boolean {
+  #write(chunks: readonly Uint8Array[], isOwned: boolean): boolean {
     const stream = this.#stream;
     if (chunks.length > 1 && stream.writeMany !== undefined) return stream.writeMany(chunks);
     let isWritable = true;
-    for (const chunk of chunks) isWritable = stream.write(chunk);
+    for (const chunk of chunks)
+      isWritable = isOwned ? writeOwned(stream, chunk) : stream.write(chunk);
     return isWritable;
   }
 

@@ -1,18 +1,26 @@
 import type { Server } from '../../../index.ts';
+import { concatBytes } from '../../../internal/bytes.ts';
 import { viewValue } from '../../../internal/codec/read-value.ts';
 import type { ValueLimits } from '../../../internal/codec/value-format.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
-import { fillYoungHeap } from '../../../internal/gc.ts';
 import { escapeName, printable } from '../../../internal/text.ts';
+import { isBytes, isPlainObject } from '../../../internal/type-guards.ts';
 import { assertBytes, assertString, type Validator } from '../../../internal/validators.ts';
 import { wrapError } from '../../../raft/internal.ts';
 import { ChunkedBytes, LONG_BYTES, longBytesHeader } from '../protocol/frames.ts';
 
 const LIMITS: ValueLimits = { maxDepth: 8, maxElements: 100_000 };
+const NIL_BYTES = 1;
 
 /** Encodes a request or response body as msgpack bytes, because frames allow little nesting. */
 export function encodeBody(value: unknown): Uint8Array {
-  return new Uint8Array(writeValue(value ?? null, LIMITS));
+  const [key, last] = (isPlainObject(value) && Object.entries(value).at(-1)) || [];
+  if (!(isPlainObject(value) && key !== undefined && isBytes(last) && last.length >= LONG_BYTES)) {
+    return new Uint8Array(writeValue(value ?? null, LIMITS));
+  }
+  // msgpackr would first copy a long byte string into a new buffer of four times its size.
+  const head = writeValue({ ...value, [key]: null }, LIMITS).subarray(0, -NIL_BYTES);
+  return concatBytes([head, longBytesHeader(last.length), last]);
 }
 
 /** Like {@link encodeBody} for a response, but takes ownership of `bytes` instead of copying. */
@@ -27,9 +35,7 @@ export function encodeOwnedBytes(bytes: Uint8Array): Uint8Array | ChunkedBytes {
  */
 export function decodeBody<T>(name: string, body: unknown, read: Validator<T>): T {
   try {
-    const bytes = assertBytes(name, body);
-    fillYoungHeap(bytes.length);
-    return read(name, viewValue(bytes, LIMITS));
+    return read(name, viewValue(assertBytes(name, body), LIMITS));
   } catch (error) {
     throw wrapError('ERR_MALFORMED_MESSAGE', 'failed to read a message', error);
   }

@@ -60,7 +60,7 @@ export const readRaftProbeResult: Validator<RaftProbeResult> = objectOf<RaftProb
   lastIndex: assertFiniteNumber,
 });
 
-/** A relayed request is encoded in a buffer of four times its size, and then copied twice. */
+/** A relayed request is received, encoded in a buffer of four times its size, and copied. */
 const BUFFERS_PER_REQUEST_BYTE = 6;
 
 /** Relays requests to members that the caller cannot reach. */

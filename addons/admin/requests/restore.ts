@@ -7,6 +7,8 @@ import {
 } from '../../../index.ts';
 import { invalidArgument, invalidConfig } from '../../../internal/checks.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
+import { isUnshared } from '../../../internal/free-bytes.ts';
+import { fillYoungHeap } from '../../../internal/gc.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
   assertBoolean,
@@ -17,6 +19,7 @@ import {
   orNull,
 } from '../../../internal/validators.ts';
 import { codeOf, isReadableSnapshotSink } from '../../../raft/internal.ts';
+import { freeFrameOf } from '../protocol/frames.ts';
 import { readNothing, readPrintable } from './bodies.ts';
 import { assertClusterID } from './members.ts';
 import {
@@ -106,6 +109,9 @@ class Upload implements Stream {
     await this.sink.write(bytes);
     this.size += bytes.length;
     this.crc = crc32(bytes, 0, bytes.length, this.crc);
+    if (isUnshared(this.sink)) freeFrameOf(bytes);
+    // The length is zero if the frame was freed.
+    fillYoungHeap(bytes.length);
     return null;
   }
 

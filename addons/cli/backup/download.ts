@@ -3,6 +3,7 @@ import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { parseSnapshotName } from '../../../snapshot/internal.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
+import { freeFrameOf } from '../../admin/protocol/frames.ts';
 import { BARRIER, END_STREAM, OPEN_BACKUP, READ_BACKUP } from '../../admin/requests/backup.ts';
 import { STATUS } from '../../admin/requests/status.ts';
 import { STREAM_EXPIRY_MS } from '../../admin/requests/stream-slot.ts';
@@ -96,6 +97,8 @@ async function* readBackupChunks(
     if (chunk.length === 0) return;
     offset += chunk.length;
     yield chunk;
+    // The archive has copied it.
+    freeFrameOf(chunk);
   }
 }
 

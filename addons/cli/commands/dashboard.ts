@@ -1,6 +1,5 @@
 import process from 'node:process';
 import { Connection, withConnectionFlags } from '../connection.ts';
-import { runDashboard } from '../dashboard/dashboard.ts';
 import { addSubcommand, integerFlag, type Program } from './subcommand.ts';
 
 const REJECTION_NOTE_INTERVAL_MS = 60_000;
@@ -14,6 +13,8 @@ export function addDashboard({ command, terminal }: Program): void {
     .option('--allow-changes', 'enable leadership transfer, snapshots and server removal')
     .action(async (address, flags) => {
       const { port = 0, allowChanges: allowsChanges = false } = flags;
+      // Importing node:http also loads undici, which would slow the start of every command.
+      const { runDashboard } = await import('../dashboard/dashboard.ts');
       const stop = new AbortController();
       const onInterrupt = (): void => stop.abort();
       const onListening = (url: string): void => {
