@@ -50,6 +50,15 @@ export function clampDelayMs(delayMs: number): number {
 
 /** `null` if the timers are fake from the start. */
 const realSetTimeout = hasFakeTimers() ? null : globalThis.setTimeout;
+const realPerformance = performance;
+
+/**
+ * In Node.js, the global `performance` is a getter that costs more than reading the clock, so it is
+ * looked up only under fake timers, which replace it.
+ */
+function monotonicMs(): number {
+  return (setTimeout === realSetTimeout ? realPerformance : performance).now();
+}
 
 /**
  * Probes the thread pool. Skipped under fake timers, which advance independently of the pool, and
@@ -62,7 +71,7 @@ function afterThreadPool(resume: () => void): void {
 
 /** The system clock. */
 export const systemClock: Clock = {
-  monotonicMs: () => performance.now(),
+  monotonicMs,
   wallTime: () => {
     const ms = Date.now();
     const seconds = Math.floor(ms / 1000);
