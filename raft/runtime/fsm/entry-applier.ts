@@ -62,7 +62,10 @@ export class EntryApplier {
       const batch = this.selectBatch(logs);
       if (batch.length > 0) checkResponses(batch, await this.applyBatch(fsm, batch));
     } else {
-      for (const log of logs) await this.applyOne(fsm, log);
+      for (const log of logs) {
+        const response = this.applyOne(fsm, log);
+        if (isPromiseLike(response)) await response;
+      }
     }
   }
 
