@@ -3,7 +3,7 @@ import { Unpackr } from 'msgpackr/unpack';
 import { MsgpackError } from '../msgpack/error.ts';
 import { isDate } from '../type-guards.ts';
 import { scanValue } from './scan-value.ts';
-import { untag } from './tagged-values.ts';
+import { MAX_TAG, untag } from './tagged-values.ts';
 import {
   type ExtensionUse,
   MAX_KEY_LENGTH,
@@ -24,7 +24,6 @@ const asMaps = new Unpackr({ useRecords: false, mapsAsObjects: false, copyBuffer
 /**
  * Converts each `Map` to an object. Used for keys that msgpackr cannot safely assign: it would
  * rename `__proto__`, and V8 would allocate a 12 KB array for the 7-byte input `{ 1000: 0 }`.
- * Also used for tagged values, whose key is a number.
  */
 function mapsToObjects(value: unknown): unknown {
   if (Array.isArray(value)) {
@@ -45,6 +44,29 @@ function mapsToObjects(value: unknown): unknown {
     else object[key] = mapsToObjects(part);
   }
   return object;
+}
+
+/**
+ * Replaces the tagged values in a value that has no special key. Only they can then have an index as
+ * a key. This is faster than {@link mapsToObjects}, which builds every object twice.
+ */
+function untagAll(value: unknown): unknown {
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index += 1) value[index] = untagAll(value[index]);
+  } else if (isObject(value)) {
+    for (let tag = 0; tag <= MAX_TAG; tag += 1) {
+      if (Object.hasOwn(value, tag)) return untag(tag, value[tag]);
+    }
+    for (const key of Object.keys(value)) {
+      const part = value[key];
+      if (typeof part === 'object') value[key] = untagAll(part);
+    }
+  }
+  return value;
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !ArrayBuffer.isView(value);
 }
 
 function untagKey(encoded: unknown): string {
@@ -96,9 +118,9 @@ function read(unpackr: Unpackr, bytes: Uint8Array, limits: ValueLimits): unknown
   assertDecodable(found);
   // Pass a fresh view: msgpackr adds a property to its input, and returns `Buffer`s for a `Buffer`.
   const input = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
-  const value: unknown = found.hasSpecialKey
-    ? mapsToObjects(asMaps.unpack(input))
-    : unpackr.unpack(input);
+  let value: unknown;
+  if (found.hasSpecialKey) value = mapsToObjects(asMaps.unpack(input));
+  else value = found.hasTag ? untagAll(asObjects.unpack(input)) : unpackr.unpack(input);
   if (input.buffer.byteLength > MAX_RETAINED_BYTES) asObjects.unpack(NIL);
   if (value === undefined) throw new MsgpackError('the top-level value must not be undefined');
   return value;

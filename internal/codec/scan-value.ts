@@ -25,8 +25,9 @@ const textDecoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
 
 /** What a value contains that needs care when it is decoded. */
 interface ScanResult extends ExtensionUse {
-  /** True for the key `__proto__` or an all-digit key, and for a tagged value. */
+  /** True for the key `__proto__` or an all-digit key, and for a tagged key. */
   hasSpecialKey: boolean;
+  hasTag: boolean;
 }
 
 class ValueScanner {
@@ -37,7 +38,12 @@ class ValueScanner {
   #isInTag = false;
   /** The total number of elements declared by the headers seen so far. */
   #declared = 0;
-  readonly #found: ScanResult = { hasSpecialKey: false, hasDate: false, hasUndefined: false };
+  readonly #found: ScanResult = {
+    hasSpecialKey: false,
+    hasTag: false,
+    hasDate: false,
+    hasUndefined: false,
+  };
 
   constructor(bytes: Uint8Array, limits: ValueLimits) {
     this.#bytes = bytes;
@@ -78,7 +84,7 @@ class ValueScanner {
   #tagged(): void {
     if (this.#isInTag) throw new MsgpackError('a tagged value must not contain another');
     this.#skip(1);
-    this.#found.hasSpecialKey = true;
+    this.#found.hasTag = true;
     this.#isInTag = true;
     this.#value(this.#limits.maxDepth - 1);
     this.#isInTag = false;
@@ -100,7 +106,11 @@ class ValueScanner {
 
   #key(): void {
     const head = this.#uint(1);
-    if (this.#tagAfter(head) === Tag.String) return this.#tagged();
+    if (this.#tagAfter(head) === Tag.String) {
+      this.#found.hasSpecialKey = true;
+      this.#tagged();
+      return;
+    }
     const isShort = head >= 0xa0 && head <= 0xbf;
     if (isShort || (head >= 0xd9 && head <= 0xdb)) {
       const sizeBytes = isShort ? head & 0x1f : this.#uint(1 << (head - 0xd9));

@@ -18,6 +18,7 @@ it.each([
   ['an oversized key', `81 8102 da3e83 22${'61'.repeat(16_001)}22 01`, 'a key must be a string'],
   ['nested tags', '81 00 81 00 c400', 'must not contain another'],
   ['nested content', '81 01 91 90', 'levels of nesting'],
+  ['an undefined Buffer', '81 00 d40000', 'tag 0 is invalid'],
   ['a Buffer without bytes', '81 00 01', 'tag 0 is invalid'],
   ['a Timestamp without a field', '81 01 92 00 00', 'tag 1 is invalid'],
   ['JSON that is not a string', '81 02 a1 31', 'tag 2 is invalid'],
@@ -41,6 +42,22 @@ it('round-trips tagged values at the nesting limit, and in containers that are c
   const bytes = encodeItem(deep).slice();
   expect(encodeItem(decodeItem(bytes))).toEqual(bytes);
   expect(isDeepStrictEqual(decodeItem(encodeItem(large)), large)).toBe(true);
+});
+
+it.each([{}, { 0: new Uint8Array(1) }, { list: [{ 1: [0, 0, null] }] }])(
+  'tells tagged values from the keys of %j',
+  (other) => {
+    const tags = [Buffer.alloc(64, 1), Buffer.alloc(65, 2), new Timestamp(-1, 5e8 + 1, 60)];
+    const item = { tags, nested: { big: 2n ** 64n, none: null, date: new Date(1) }, other };
+    expect(isDeepStrictEqual(decodeItem(encodeItem(item)), item)).toBe(true);
+  },
+);
+
+it('restores a tagged value at the nesting limit without a tagged key', () => {
+  let deep: unknown = Buffer.of(1);
+  for (let depth = 0; depth < 1200; depth += 1) deep = { deep };
+  const bytes = encodeItem(deep).slice();
+  expect(encodeItem(decodeItem(bytes))).toEqual(bytes);
 });
 
 it('restores Buffers that share no memory with the snapshot or each other', () => {

@@ -12,6 +12,9 @@ import { isBytes } from '../type-guards.ts';
 export const Tag = { Buffer: 0, Timestamp: 1, String: 2, InvalidDate: 3, BigInt: 4 } as const;
 export const MAX_TAG = Tag.BigInt;
 
+/** V8 keeps a typed array of up to this size on its heap. */
+const MAX_ON_HEAP_BYTES = 64;
+
 /** Returns a tagged value for msgpackr to encode. */
 export function tagged(tag: number, content: unknown): Map<number, unknown> {
   return new Map([[tag, content]]);
@@ -34,16 +37,23 @@ function valueOfTag(tag: number, content: unknown): unknown {
 
 function bufferOf(bytes: Uint8Array): Uint8Array {
   // Browsers have no `Buffer`.
-  return globalThis.Buffer?.from(bytes.buffer, bytes.byteOffset, bytes.length) ?? bytes;
+  const { Buffer } = globalThis;
+  if (Buffer === undefined) return bytes;
+  if (bytes.length > MAX_ON_HEAP_BYTES)
+    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  // Reading `.buffer` would move these bytes out of the heap, which is slower than a copy.
+  const copy = Buffer.alloc(bytes.length);
+  copy.set(bytes);
+  return copy;
 }
 
 function timestampOf(fields: readonly unknown[]): Timestamp | null {
   const [timeMs, nanoseconds, zone] = fields;
   const hasTime = typeof timeMs === 'number' && typeof nanoseconds === 'number';
   if (fields.length !== 3 || !hasTime || (zone !== null && typeof zone !== 'number')) return null;
-  const time = new Timestamp(0, nanoseconds, zone);
+  const time = new Timestamp(Math.floor(timeMs / 1000), nanoseconds, zone);
   // Unlike the timestamp's own setter, this leaves `nanoseconds` alone.
-  Date.prototype.setTime.call(time, timeMs);
+  if (time.getTime() !== timeMs) Date.prototype.setTime.call(time, timeMs);
   return time;
 }
 
