@@ -71,8 +71,26 @@ export function copyEntryData(bytes: Uint8Array, start = 0, end = bytes.length):
   if (size <= LARGEST_SHARED_BYTES || size > LARGEST_SHARED_ENTRY_BYTES) {
     return pooledCopy(bytes, start, end);
   }
+  return copyToEntrySlab(bytes, start, end, BUFFERS_PER_COPY);
+}
+
+/** Like {@link copyEntryData}, for an entry from a store, which has passed through no other buffer. */
+export function copyStoredData(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  const size = end - start;
+  if (size <= LARGEST_SHARED_BYTES) return pooledCopy(bytes, start, end);
+  if (size > LARGEST_SHARED_ENTRY_BYTES) return ownCopy(bytes, start, end);
+  return copyToEntrySlab(bytes, start, end, 1);
+}
+
+function copyToEntrySlab(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  buffersPerCopy: number,
+): Uint8Array {
+  const size = end - start;
   if (entrySlabUsedBytes + size > entrySlab.byteLength) {
-    fillYoungHeap(BUFFERS_PER_COPY * ENTRY_SLAB_BYTES);
+    fillYoungHeap(buffersPerCopy * ENTRY_SLAB_BYTES);
     entrySlab = new ArrayBuffer(ENTRY_SLAB_BYTES);
     entrySlabUsedBytes = 0;
   }

@@ -2,7 +2,7 @@ import { copyBytes, utf8ToString } from '../internal/bytes.ts';
 import { throwInvalid } from '../internal/checks.ts';
 import { crc32 } from '../internal/checksum/crc32.ts';
 import { RaftError } from '../internal/raft-error.ts';
-import { copyEntryData, ownCopy } from '../internal/slab.ts';
+import { copyStoredData, ownCopy } from '../internal/slab.ts';
 import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
 import { isBytes, isDate } from '../internal/type-guards.ts';
 import { CORRUPTION_ADVICE } from '../raft/errors.ts';
@@ -279,7 +279,7 @@ export interface Extractor {
 }
 
 const VIEWS: Extractor = { bytes: plainView, time: sharedTimestamp };
-const SHARED_COPIES: Extractor = { bytes: copyEntryData, time: sharedTimestamp };
+const SHARED_COPIES: Extractor = { bytes: copyStoredData, time: sharedTimestamp };
 const OWN_COPIES: Extractor = {
   bytes: ownCopy,
   time: (seconds, nanoseconds, zone) => new Timestamp(seconds, nanoseconds, zone),

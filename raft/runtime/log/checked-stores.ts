@@ -105,9 +105,12 @@ export class CheckedLogs implements LogStore, MonotonicLogStore {
 
   getLog(index: number): MaybePromise<Log> {
     const result = getSharedLog(this.#store, index);
-    return validateResult(`getLog(${index})`, `entry ${index}`, result, (log) =>
-      isEntry(log, index),
-    );
+    // A scan calls this for every entry, so it builds the error text only when needed.
+    const check = (log: Log): Log => {
+      if (isEntry(log, index)) return log;
+      throw invalidStoreResult(`getLog(${index})`, `entry ${index}`, log);
+    };
+    return isPromiseLike(result) ? Promise.resolve(result).then(check) : check(result);
   }
 
   storeLog(log: Log): MaybePromise<void> {
@@ -123,34 +126,71 @@ export class CheckedLogs implements LogStore, MonotonicLogStore {
   }
 }
 
-/** Warns if a store call stalls, and rejects if it does not settle within the disk timeout. */
-function withCallTimeout(
-  call: string,
-  config: Config,
-  logger: Logger,
-  result: PromiseLike<unknown>,
-) {
-  return new Promise((resolve, reject) => {
-    const watchdog = new Watchdog(
+/** A store call that has not settled. */
+interface PendingCall {
+  readonly method: string | symbol;
+  readonly reject: (error: unknown) => void;
+  watchdog: Watchdog | null;
+}
+
+/**
+ * Warns if a store call stalls, and rejects it if it does not settle within the disk timeout. A call
+ * gets its timer only if it outlasts the event loop turn, because a scan of the log can make
+ * millions of calls that are answered from memory.
+ */
+class CallTimeouts {
+  readonly #config: Config;
+  readonly #logger: Logger;
+  readonly #unwatched = new Set<PendingCall>();
+  #isScheduled = false;
+
+  constructor(config: Config, logger: Logger) {
+    this.#config = config;
+    this.#logger = logger;
+  }
+
+  add(method: string | symbol, result: PromiseLike<unknown>): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const call: PendingCall = { method, reject, watchdog: null };
+      this.#unwatched.add(call);
+      const endWith = (settle: (outcome: unknown) => void) => (outcome: unknown) => {
+        this.#unwatched.delete(call);
+        call.watchdog?.close();
+        settle(outcome);
+      };
+      Promise.resolve(result).then(endWith(resolve), endWith(reject));
+      if (this.#isScheduled) return;
+      this.#isScheduled = true;
+      clockOf(this.#config).afterIO(() => this.#watchPending());
+    });
+  }
+
+  #watchPending(): void {
+    this.#isScheduled = false;
+    for (const call of this.#unwatched) this.#watch(call);
+    this.#unwatched.clear();
+  }
+
+  #watch(call: PendingCall): void {
+    const config = this.#config;
+    const name = `${String(call.method)}()`;
+    call.watchdog = new Watchdog(
       clockOf(config),
       diskTimeoutMs(config),
-      (_, ageMs) => reject(storeTimeoutError(call, ageMs)),
+      (_, ageMs) => call.reject(storeTimeoutError(name, ageMs)),
       {
         thresholdMs: stallTimeoutMs(config),
-        onStalled(operation) {
+        onStalled: (operation) => {
           try {
-            logStall(logger, operation);
+            logStall(this.#logger, operation);
           } catch (error) {
-            reject(error);
+            call.reject(error);
           }
         },
       },
     );
-    watchdog.begin(call);
-    Promise.resolve(result)
-      .then(resolve, reject)
-      .finally(() => watchdog.close());
-  });
+    call.watchdog.begin(name);
+  }
 }
 
 /**
@@ -158,6 +198,7 @@ function withCallTimeout(
  * runs. `open` is exempt because it reads the whole snapshot.
  */
 export function withStoreTimeout<S extends object>(store: S, config: Config, logger: Logger): S {
+  const timeouts = new CallTimeouts(config, logger);
   // The target inherits from the store: a proxy cannot replace the methods of a frozen target.
   return new Proxy<S>(Object.create(store), {
     get: (_, name) => {
@@ -166,7 +207,7 @@ export function withStoreTimeout<S extends object>(store: S, config: Config, log
       return (...args: unknown[]): unknown => {
         const result: unknown = Reflect.apply(method, store, args);
         if (!isPromiseLike(result) || name === 'open') return result;
-        return withCallTimeout(`${String(name)}()`, config, logger, result);
+        return timeouts.add(name, result);
       };
     },
   });
