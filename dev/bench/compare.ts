@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { appendFile, writeFile } from 'node:fs/promises';
+import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -13,8 +13,10 @@ import {
   estimateSeconds,
   initialWarmUpSeconds,
   MIN_ROUNDS,
+  needsScreening,
   type Plan,
   parsePlan,
+  RESULTS_FILE,
   roundsOf,
   screeningPlan,
 } from './plan/plan.ts';
@@ -29,6 +31,7 @@ import {
   type RowResult,
   serialize,
   unequalWork,
+  withFastestBaselines,
 } from './report/results.ts';
 
 const EVIDENCE_FILE = join(tmpdir(), `quorate-bench-${process.pid}.log`);
@@ -101,7 +104,7 @@ async function measureRow(row: Row, plan: Plan): Promise<RowResult> {
   const trialOf = (contender: Contender) =>
     newTrial(row, contender, initialWarmUpSeconds(row, contender, plan));
   const ours = row.ours.map(trialOf);
-  const selected = row.kind === 'delay' ? await screenBaselines(row, plan) : row.baselines;
+  const selected = needsScreening(row) ? await screenBaselines(row, plan) : row.baselines;
   const baselines = selected.map(trialOf);
   const all = [...ours, ...baselines];
   const groups = row.hasLargeHeap ? all.map((trial) => [trial]) : [all];
@@ -131,6 +134,10 @@ export async function run(args: string[]): Promise<void> {
     return;
   }
   plan = { ...plan, rows: supportedRows(plan.rows) };
+  if (plan.reusesSettings) {
+    const published: Results = JSON.parse(await readFile(RESULTS_FILE, 'utf8'));
+    plan = { ...plan, rows: plan.rows.map((row) => withFastestBaselines(row, published.rows)) };
+  }
   const kinds = new Set(plan.rows.flatMap(({ baselines }) => baselines.map(({ kind }) => kind)));
   if (kinds.has('go')) await checkSameResults();
   const rows: RowResult[] = [];

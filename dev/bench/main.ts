@@ -22,6 +22,8 @@ npm run bench -- instructions       counts instructions per write with Valgrind;
   --seconds N  length of a round under load, 3 by default
   --scale N    multiplies the sizes in the group "cost" and in write/1k
   --json FILE  output file; a full run defaults to dev/bench/results.json
+  --reuse-settings
+               saves time: Go runs only with the settings that were fastest in the published run
 
 ${ROWS.join('\n')}`;
 

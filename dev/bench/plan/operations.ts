@@ -60,7 +60,7 @@ export function costComparisons(scale: number): CostComparison[] {
   const longEntries = (count: number, fields: Partial<Size> = {}) =>
     size(count, '× 16 KiB', { entryBytes: LARGE_ENTRY_BYTES, ...fields });
   const batch = (records: number) =>
-    size(records, 'records', { calls: Math.ceil(scaled(100_000) / scaled(records)) });
+    size(records, 'records', { calls: Math.ceil(scaled(300_000) / scaled(records)) });
   const servers = (count: number) => ({ count, label: `${count} servers`, calls: scaled(5000) });
   const group =
     (sides: CostComparison['sides'], [small, large]: readonly [Size, Size]) =>

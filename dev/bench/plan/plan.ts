@@ -23,6 +23,8 @@ export interface Plan {
   readonly length: RoundDuration;
   readonly rows: readonly Row[];
   readonly json: string | null;
+  /** Runs only the baselines that were fastest in the published run. */
+  readonly reusesSettings: boolean;
   /** Scales down logs, states and warm-ups. */
   readonly divisor: number;
 }
@@ -48,7 +50,8 @@ export function parsePlan(args: string[]): Plan {
   const flag = { type: 'boolean' } as const;
   const texts = { ...text, multiple: true } as const;
   const numbers = { rounds: text, seconds: text, scale: text };
-  const options = { quick: flag, all: flag, only: texts, json: text, ...numbers };
+  const flags = { quick: flag, all: flag, 'reuse-settings': flag };
+  const options = { ...flags, ...numbers, only: texts, json: text };
   const { values } = parseArgs({ args, options });
   const { quick = false, all = false, only, json } = values;
   const { rounds, warmUpSeconds, seconds, divisor } = quick ? QUICK : FULL;
@@ -61,6 +64,7 @@ export function parsePlan(args: string[]): Plan {
     rounds: Math.ceil(positive('rounds', values.rounds ?? rounds)),
     length: { warmUpSeconds, seconds: positive('seconds', values.seconds ?? seconds) },
     json: json ?? (quick || only !== undefined || scale !== 1 ? null : RESULTS_FILE),
+    reusesSettings: values['reuse-settings'] ?? false,
     divisor,
   };
 }
@@ -71,6 +75,11 @@ export function roundsOf({ kind }: Row, { rounds }: Plan): number {
     return Math.min(rounds, MIN_ROUNDS);
   }
   return kind === 'failover' ? Math.ceil(1.4 * rounds) : rounds;
+}
+
+/** Whether a row has more candidates for its baselines than it measures in full. */
+export function needsScreening({ kind, ours, baselines }: Row): boolean {
+  return kind === 'delay' && baselines.length > ours.length;
 }
 
 /** The single short round that selects Go's settings for a delay row. */
@@ -122,7 +131,7 @@ export function estimateSeconds(rows: readonly Row[], plan: Plan): number {
   for (const row of rows) {
     const [setup, round] = costSeconds(row, plan);
     let baselines: readonly Contender[] = row.baselines;
-    if (row.kind === 'delay') {
+    if (needsScreening(row)) {
       const [, screening] = costSeconds(row, screeningPlan(row, plan));
       total += baselines.length * (setup + screening);
       // One candidate remains for each of our stores.

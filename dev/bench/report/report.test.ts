@@ -6,7 +6,7 @@ import { parsePlan } from '../plan/plan.ts';
 import { defaultRows } from '../plan/rows.ts';
 import { renderChart } from './chart.ts';
 import { formatTables } from './report.ts';
-import { flawsOfRun, type Results, type RowResult } from './results.ts';
+import { flawsOfRun, type Results, type RowResult, withFastestBaselines } from './results.ts';
 import { formatReadmeSummary, formatSummary, formatTuningEffects } from './summary.ts';
 import { formatTargets } from './targets.ts';
 
@@ -129,6 +129,22 @@ describe('a published run', () => {
     expect(flawsOfRun(runWith('service/lmdb', [1, 2, 3], { fullCollections: 0 }))).toEqual([
       'service/lmdb does not span a full garbage collection',
     ]);
+  });
+});
+
+describe('--reuse-settings', () => {
+  const row = defaultRows(1).filter(({ id }) => id === 'write/4k');
+  const kept = (earlier: RowResult[]) =>
+    row.flatMap((each) => withFastestBaselines(each, earlier).baselines);
+
+  it("keeps Go's fastest settings for each store", () => {
+    const candidates = row.flatMap(({ baselines }): readonly Contender[] => baselines);
+    const baselines = candidates.map((each, at) => seriesOf(each, [[1, 2, 9, 3][at] ?? 0]));
+    expect(kept(allRows.map((each) => ({ ...each, baselines })))).toEqual(candidates.slice(1, 3));
+  });
+
+  it('keeps every candidate of a row that is new', () => {
+    expect(kept([])).toHaveLength(4);
   });
 });
 

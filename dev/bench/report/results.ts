@@ -1,6 +1,7 @@
 import type { Machine } from '../measure/machine.ts';
 import type { Sample } from '../measure/round.ts';
 import type { Series } from '../measure/trial.ts';
+import { labelOf } from '../plan/contenders.ts';
 import { MIN_ROUNDS } from '../plan/plan.ts';
 import { defaultRows, type Row } from '../plan/rows.ts';
 import { type Interval, median, ratioOfMedians } from '../statistics.ts';
@@ -141,6 +142,18 @@ export function fastestBaseline(
     .filter(({ samples }) => samples.length > 0)
     .filter(({ contender }) => name === undefined || contender.name === name)
     .sort((a, b) => sign * (medianOf(a) - medianOf(b)))[0];
+}
+
+/** Keeps, for each of the baselines' stores, only the settings that were fastest in `earlier`. */
+export function withFastestBaselines<R extends Row>(row: R, earlier: readonly RowResult[]): R {
+  const result = earlier.find(({ id }) => id === row.id);
+  const labels = row.baselines.map(labelOf);
+  const baselines = row.baselines.filter((candidate) => {
+    const fastest = result && fastestBaseline(result, candidate.name);
+    const label = fastest && labelOf(fastest.contender);
+    return label === undefined || !labels.includes(label) || label === labelOf(candidate);
+  });
+  return { ...row, baselines };
 }
 
 /** Our contenders that have a result and are compared with the baselines. */

@@ -113,7 +113,7 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
     Math.min(...measured.map(peakMB)),
   ].map((megabytes) => `${formatNumber(megabytes)} MB`);
   const other = smallest === faster ? '' : `, or ${smallest} in its other configuration`;
-  return `The service's peak memory usage is ${own} (Go: ${faster}${other}).`;
+  return `The service's peak memory usage is ${own} (Go: ${faster} with ${settingsOf(baseline.contender)}${other}).`;
 }
 
 function formatWorkload({ row, ratio }: Comparison): string {
