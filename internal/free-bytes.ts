@@ -7,7 +7,7 @@ import { isNodeJS } from './is-node-js.ts';
 /** The size of a TLS record. A smaller buffer is cheaper to leave to the collector. */
 export const MIN_FREED_BYTES = 16 * 1024;
 
-/** Missing on Node.js 20, whose young-generation collections free buffers soon enough. */
+/** Missing on Node.js 20, where every buffer is left to the collector. */
 const transfer: unknown = isNodeJS() && Reflect.get(ArrayBuffer.prototype, 'transfer');
 
 const unshared = new WeakSet<object>();

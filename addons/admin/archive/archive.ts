@@ -43,7 +43,7 @@ const SUMS = 'SHA256SUMS';
 const MAX_SMALL_FILE_BYTES = 1024 * 1024;
 /** Each chunk passes through the thread pool and several streams. The default is 16 KiB. */
 const ZLIB_OPTIONS = { chunkSize: 1024 * 1024 };
-/** The fastest level. Backups are somewhat larger than with the default, 6. */
+/** The fastest level. Backups can be larger than with the default, 6. */
 const GZIP_LEVEL = 1;
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');

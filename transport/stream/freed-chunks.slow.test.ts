@@ -1,0 +1,65 @@
+// These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
+
+import { Duplex } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import { needs } from '../../dev/fixtures/needs.ts';
+import { Receiver } from '../../dev/fixtures/transport/stream.ts';
+import { freeBytes } from '../../internal/free-bytes.ts';
+import { SocketConnection, wrapOwnSocket } from './socket-connection.ts';
+import { writeOwned } from './stream-layer.ts';
+
+describe('freeing chunks', () => {
+  const SIZE = 100_000;
+
+  /** Starts a write that stays in progress until `finish` is called. */
+  function startWrite(wrap: (socket: Duplex) => SocketConnection) {
+    const finishers: ((error?: Error) => void)[] = [];
+    const socket = new Duplex({ read() {}, write: (_, __, done) => void finishers.push(done) });
+    const chunk = new Uint8Array(SIZE);
+    writeOwned(wrap(socket), chunk);
+    const finish = async (error?: Error): Promise<void> => {
+      for (const done of finishers) done(error);
+      await setImmediate();
+    };
+    return { socket, chunk, finish };
+  }
+
+  it('frees a chunk only once its write has finished', async (context) => {
+    needs(context, 'ArrayBuffer transfer');
+    const { chunk, finish } = startWrite(wrapOwnSocket);
+    await setImmediate();
+    expect(chunk.length).toBe(SIZE);
+    await finish();
+    expect(chunk.length).toBe(0);
+  });
+
+  it('keeps a chunk whose write has failed', async () => {
+    const { chunk, finish } = startWrite(wrapOwnSocket);
+    await finish(new Error('reset'));
+    expect(chunk.length).toBe(SIZE);
+  });
+
+  it('keeps a chunk whose socket was destroyed during the write', async () => {
+    const { socket, chunk, finish } = startWrite(wrapOwnSocket);
+    socket.destroy();
+    await finish();
+    expect(chunk.length).toBe(SIZE);
+  });
+
+  it("keeps a chunk that was written to the user's socket", async () => {
+    const { chunk, finish } = startWrite((socket) => new SocketConnection(socket));
+    await finish();
+    expect(chunk.length).toBe(SIZE);
+  });
+
+  it('keeps a received chunk that another listener sees', async () => {
+    const socket = new Duplex({ read() {} });
+    new Receiver(wrapOwnSocket(socket)).received = freeBytes;
+    const lengths: number[] = [];
+    socket.on('data', (chunk: Uint8Array) => lengths.push(chunk.length));
+    socket.push(new Uint8Array(SIZE));
+    await setImmediate();
+    expect(lengths).toEqual([SIZE]);
+  });
+});
