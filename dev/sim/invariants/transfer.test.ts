@@ -51,6 +51,15 @@ const scenarios: Scenarios = {
     fixture.checker.requestSent('sim:a', 'sim:b', new TimeoutNowRequest());
   }),
 
+  'accepts a transfer to a caught-up server that has lost its disk and crashed again': passes(
+    (fixture) => {
+      fixture.elect(2);
+      fixture.node('b').disk.rollBack(new DiskImage());
+      fixture.node('b').disk.crash('kill');
+      fixture.checker.requestSent('sim:a', 'sim:b', new TimeoutNowRequest());
+    },
+  ),
+
   'accepts a transfer to a caught-up server whose entries a newer leader replaced': passes(
     (fixture) => {
       fixture.elect(2);

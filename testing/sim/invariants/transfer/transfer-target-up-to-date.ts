@@ -24,7 +24,8 @@ export const transferTargetUpToDate: Invariant = {
         const hasAll = (server: NodeView): boolean => {
           const { durable, wasRolledBack } = server.disk;
           if (durable.snapshotIndex >= index || durable.termAt(index) === term) return true;
-          const mayHaveLost = wasRolledBack || durable.number('CurrentTerm') > term;
+          // A crash clears `wasRolledBack`, but an older term still shows the loss.
+          const mayHaveLost = wasRolledBack || durable.number('CurrentTerm') !== term;
           return mayHaveLost && facts.replies.of(term, server.id).matchIndex >= index;
         };
         if (hasAll(to)) return;
