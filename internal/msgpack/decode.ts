@@ -51,6 +51,22 @@ export class Decoder {
     return (head >= 0x90 && head <= 0x9f) || head === 0xdc || head === 0xdd;
   }
 
+  /**
+   * Runs a fast path. If it returns `null` or finds the input invalid, consumes nothing and returns
+   * `null`, so that the general path can decode the value or report the error.
+   */
+  tryRead<T>(read: (from: Decoder) => T | null): T | null {
+    const start = this.#at;
+    try {
+      const value = read(this);
+      if (value !== null) return value;
+    } catch (error) {
+      if (!(error instanceof MsgpackError)) throw error;
+    }
+    this.#at = start;
+    return null;
+  }
+
   /** Skips `bytes` if they come next: a fast path for the bytes that our encoder writes. */
   takeIfNext(bytes: Uint8Array): boolean {
     const input = this.#bytes;

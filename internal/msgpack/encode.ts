@@ -79,9 +79,11 @@ export class Encoder {
     const at = this.#length;
     this.#length += bytes.length;
     if (this.#length > this.#bytes.length) this.#grow();
+    const output = this.#bytes;
+    const { length } = bytes;
     // For short inputs such as keys, a loop is cheaper than calling set().
-    if (bytes.length > 32) this.#bytes.set(bytes, at);
-    else for (let i = 0; i < bytes.length; i += 1) this.#bytes[at + i] = bytes[i] ?? 0;
+    if (length > 32) output.set(bytes, at);
+    else for (let i = 0; i < length; i += 1) output[at + i] = bytes[i] ?? 0;
   }
 
   nil(): void {

@@ -156,7 +156,8 @@ export function isBatchingFSM(fsm: FSM): fsm is BatchingFSM {
 
 /** True when `fsm` checks commands before they are proposed. */
 export function isCheckingFSM(fsm: FSM): fsm is CheckingFSM {
-  return hasMethod(fsm, 'checkCommand');
+  // This runs for each command, and V8 cannot cache the lookup in `hasMethod`.
+  return typeof (fsm as Partial<CheckingFSM>).checkCommand === 'function';
 }
 
 /** True when `fsm` receives configurations. */

@@ -88,7 +88,7 @@ const logFields: readonly Field<Draft<Log>>[] = [
 
 const logStruct = new Struct<Draft<Log>>(logFields);
 
-/** Encodes, once, a run of bytes that is the same in every entry without extensions. */
+/** Encodes, once, a run of bytes that is the same in every entry. */
 function preEncode(write: (to: Encoder) => void): Uint8Array {
   const to = new Encoder(64);
   write(to);
@@ -100,27 +100,22 @@ const BEFORE_TIME = preEncode((to) => {
   to.string('AppendedAt');
 });
 const BEFORE_DATA = preEncode((to) => to.string('Data'));
-const BEFORE_INDEX = preEncode((to) => {
-  to.string('Extensions');
-  to.nil();
-  to.string('Index');
-});
+const BEFORE_EXTENSIONS = preEncode((to) => to.string('Extensions'));
+const BEFORE_INDEX = preEncode((to) => to.string('Index'));
 const BEFORE_TERM = preEncode((to) => to.string('Term'));
 const BEFORE_TYPE = preEncode((to) => to.string('Type'));
 
 /**
- * Writes the same bytes as {@link logStruct}. For a 64-byte entry without extensions, the
- * pre-encoded keys save 20 to 30% of the time.
+ * Writes the same bytes as {@link logStruct}. For a 64-byte entry, the pre-encoded keys
+ * save 20 to 30% of the time.
  */
 function writeLog(to: Encoder, log: Log): void {
-  if (log.extensions !== null) {
-    logStruct.write(to, log);
-    return;
-  }
   to.verbatim(BEFORE_TIME);
   to.time(log.appendedAt);
   to.verbatim(BEFORE_DATA);
   to.bytes(log.data);
+  to.verbatim(BEFORE_EXTENSIONS);
+  to.bytes(log.extensions);
   to.verbatim(BEFORE_INDEX);
   to.uint(log.index);
   to.verbatim(BEFORE_TERM);
@@ -129,8 +124,27 @@ function writeLog(to: Encoder, log: Log): void {
   to.uint(log.type);
 }
 
+/** Reads the layout that {@link writeLog} and Go write. Returns `null` for any other. */
+function readUsualLog(from: Decoder): Log | null {
+  if (!from.takeIfNext(BEFORE_TIME)) return null;
+  const appendedAt = from.time();
+  if (!from.takeIfNext(BEFORE_DATA)) return null;
+  const data = from.bytes(copyEntryData);
+  if (!from.takeIfNext(BEFORE_EXTENSIONS)) return null;
+  const extensions = from.bytes(pooledCopy);
+  if (!from.takeIfNext(BEFORE_INDEX)) return null;
+  const index = from.uint();
+  if (!from.takeIfNext(BEFORE_TERM)) return null;
+  const term = from.uint();
+  if (!from.takeIfNext(BEFORE_TYPE)) return null;
+  const type = from.uint();
+  return isLogType(type) ? { index, term, type, data, extensions, appendedAt } : null;
+}
+
 /** Decodes an entry. raft-boltdb stores entries in this form, too. */
 export function readLog(from: Decoder): Log {
+  const usual = from.tryRead(readUsualLog);
+  if (usual !== null) return usual;
   return logStruct.read(from, {
     index: 0,
     term: 0,

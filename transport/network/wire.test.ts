@@ -28,6 +28,7 @@ import {
   VALUES_PER_REPLY,
   writeRPCReply,
 } from './wire.ts';
+import { readLog } from './wire-structs.ts';
 
 const bytes = (...values: number[]) => new Uint8Array(values);
 const rpcHeader = { protocolVersion: 3, id: bytes(1, 2), addr: bytes(3) };
@@ -376,4 +377,26 @@ describe('decoding corrupt input', () => {
       runs(5000),
     );
   });
+});
+
+it.each([0, 1, 2, 3, 4, 5])('reads an entry whose key %i comes last', (moved) => {
+  const log = { ...entry(7, Uint8Array.of(1)), type: 1, extensions: Uint8Array.of(2) };
+  const fields = Object.entries({
+    AppendedAt: (to: Encoder) => to.time(log.appendedAt),
+    Data: (to: Encoder) => to.bytes(log.data),
+    Extensions: (to: Encoder) => to.bytes(log.extensions),
+    Index: (to: Encoder) => to.uint(log.index),
+    Term: (to: Encoder) => to.uint(log.term),
+    Type: (to: Encoder) => to.uint(log.type),
+  });
+  fields.push(...fields.splice(moved, 1));
+  const to = new Encoder();
+  to.mapHeader(fields.length);
+  for (const [key, write] of fields) {
+    to.string(key);
+    write(to);
+  }
+  to.uint(42);
+  const from = new Decoder(to.finish());
+  expect([readLog(from), from.uint()]).toEqual([log, 42]);
 });
