@@ -30,14 +30,14 @@ export function timed(run: () => PromiseLike<unknown>): Promise<object> {
   });
 }
 
-/** Warms up with `calls` consecutive calls, and times as many more. */
+/** Times consecutive calls, after a warm-up. */
 export async function timedCalls(
-  { calls = 1 }: Task,
+  { calls = 0, warmUpCalls = 0 }: Task,
   call: (number: number) => unknown,
 ): Promise<object> {
-  const run = async (first: number): Promise<void> => {
-    for (let number = first; number < first + calls; number += 1) await call(number);
+  const run = async (first: number, count: number): Promise<void> => {
+    for (let number = first; number < first + count; number += 1) await call(number);
   };
-  await run(0);
-  return timed(() => run(calls));
+  await run(0, warmUpCalls);
+  return timed(() => run(warmUpCalls, calls));
 }

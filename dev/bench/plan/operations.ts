@@ -23,8 +23,9 @@ export interface Operation {
   readonly entryBytes?: number;
   /** Hides the store's methods that Go's interfaces lack. */
   readonly isWrapped?: boolean;
-  /** How often the operation is timed, after a warm-up of as many calls. */
+  /** The number of timed calls, if the operation can be repeated. */
   readonly calls?: number;
+  readonly warmUpCalls?: number;
 }
 
 type Size = Omit<Operation, 'operation'> & { readonly label: string };
@@ -59,9 +60,12 @@ export function costComparisons(scale: number): CostComparison[] {
     size(count, '× 100 B', { entryBytes: 100, ...fields });
   const longEntries = (count: number, fields: Partial<Size> = {}) =>
     size(count, '× 16 KiB', { entryBytes: LARGE_ENTRY_BYTES, ...fields });
+  const repeat = (calls: number, warmUpCalls = calls) => ({ calls, warmUpCalls });
   const batch = (records: number) =>
-    size(records, 'records', { calls: Math.ceil(scaled(300_000) / scaled(records)) });
-  const servers = (count: number) => ({ count, label: `${count} servers`, calls: scaled(5000) });
+    size(records, 'records', repeat(Math.ceil(scaled(300_000) / scaled(records))));
+  // V8 optimizes by call count, and a call on the leader runs most functions only once.
+  const leaderCalls = repeat(scaled(5000), scaled(15_000));
+  const servers = (count: number) => ({ count, label: `${count} servers`, ...leaderCalls });
   const group =
     (sides: CostComparison['sides'], [small, large]: readonly [Size, Size]) =>
     (id: string, title: string, operation: Operation['operation'], target: number) => ({
@@ -101,8 +105,8 @@ export function costComparisons(scale: number): CostComparison[] {
     wrapped('wrapped/catch-up', 'catch-up, WAL without `getLogRange`', 'catchUp', 0.7),
     ...STORES.flatMap(([id, store, sides]) => {
       const read = group(sides, [
-        shortEntries(100_000, { calls: scaled(20_000) }),
-        longEntries(16_000, { calls: scaled(8000) }),
+        shortEntries(100_000, repeat(scaled(20_000))),
+        longEntries(16_000, repeat(scaled(8000))),
       ]);
       const log = group(sides, [longEntries(1000), longEntries(16_000)]);
       return [

@@ -113,7 +113,7 @@ function costSeconds(row: Row, { length, divisor }: Plan): [setup: number, round
     case 'service':
       return [start + 0.1 * row.seconds, row.seconds];
     case 'cost':
-      return [0, 0.5 + 1 / divisor];
+      return [0.3, 0.5 + 1.1 / divisor];
     case 'failover':
       return [start, 2.5];
     case 'slowCommand':

@@ -26,7 +26,7 @@ const (
 // measures one operation and exits, so it panics on any error.
 type task struct {
 	Operation, Store, Address, Data, Scratch string
-	Count, EntryBytes, Calls                 int
+	Count, EntryBytes, Calls, WarmUpCalls    int
 }
 
 func check(err error) {
@@ -47,13 +47,13 @@ func timed(run func()) object {
 }
 
 func (t *task) timedCalls(call func(number int)) object {
-	run := func(first int) {
-		for number := range t.Calls {
+	run := func(first, count int) {
+		for number := range count {
 			call(first + number)
 		}
 	}
-	run(0)
-	return timed(func() { run(t.Calls) })
+	run(0, t.WarmUpCalls)
+	return timed(func() { run(t.WarmUpCalls, t.Calls) })
 }
 
 func (o object) withWork(format string, values ...any) object {
