@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { type RunningServer, SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
 
 const addressOf = ({ raft }: RunningServer, id: string) =>
@@ -14,6 +14,22 @@ it('recognizes a copy of the leader, even if the leader cannot dial itself', asy
     copy.cluster.join([b.address], { timeout: 9000 }).error(),
   );
   expect([error?.code, addressOf(b, 'a')]).toEqual(['ERR_ID_IN_USE', a.address]);
+});
+
+it("looks for a copy's original where an address provider says it is", async () => {
+  const sim = new SimulatedCluster();
+  const { a, c } = await sim.three();
+  const copy = await sim.copy(c, 'copy');
+  const original = await sim.restart(c, 'sim:provided');
+  const { trans } = a.raft.access.dependencies;
+  const encode = trans.encodePeer.bind(trans);
+  vi.spyOn(trans, 'encodePeer').mockImplementation((id, address) =>
+    encode(id, id === 'c' ? original.address : address),
+  );
+  const error = await sim.call(copy, () =>
+    copy.cluster.join([a.address], { timeout: 9000 }).error(),
+  );
+  expect([error?.code, addressOf(a, 'c')]).toEqual(['ERR_ID_IN_USE', c.address]);
 });
 
 it('does not take a member for gone because a shutdown cut its check short', async () => {

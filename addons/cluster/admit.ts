@@ -81,15 +81,17 @@ async function assertMoved(local: LocalServer, member: Server, joiner: Identity)
   };
   // The leader may be unable to dial itself, or may not be listed at its address yet.
   if (id === local.id && joiner.address !== local.address) throw copyError(local.address);
-  const there = await identify(local, address, local.closing).catch((error: unknown) => {
-    local.closing.throwIfAborted();
-    // A server that accepts the connection and stays silent may be the member, frozen.
-    if (hasCode(error, 'ERR_TRANSPORT_TIMEOUT')) throw error;
-    return { id: error instanceof UnsupportedServerError ? error.serverID : '', address };
-  });
-  // A probe escapes the ID. Both addresses may lead to one process, as an IP address and a name do.
-  if (escapeName(there.id) !== escapeName(id) || there.address === joiner.address) return;
-  throw copyError(address);
+  for (const old of new Set([address, dialAddress(local, member)])) {
+    const there = await identify(local, old, local.closing).catch((error: unknown) => {
+      local.closing.throwIfAborted();
+      // A server that accepts the connection and stays silent may be the member, frozen.
+      if (hasCode(error, 'ERR_TRANSPORT_TIMEOUT')) throw error;
+      return { id: error instanceof UnsupportedServerError ? error.serverID : '', address: old };
+    });
+    // A probe escapes the ID. Both addresses may lead to one process, as an IP address and a name do.
+    const isSameID = escapeName(there.id) === escapeName(id);
+    if (isSameID && there.address !== joiner.address) throw copyError(old);
+  }
 }
 
 /** Throws unless the joiner may remove the member that is listed at its address. */
