@@ -8,7 +8,7 @@ import { admit, isJoined, listsJoiner } from './admit.ts';
 import { callOnce, identify, UnsupportedServerError } from './call-once.ts';
 import { keepTrying } from './keep-trying.ts';
 import { dialAddress, isMember, type LocalServer } from './local-server.ts';
-import { IS_JOINED, JOIN, type JoinRequest } from './requests.ts';
+import { type Addressee, IS_JOINED, JOIN, type JoinRequest } from './requests.ts';
 import { readSeeds, type Seeds } from './seeds.ts';
 
 /** Options for {@link ClusterMember.join}. It has no timeout by default. */
@@ -29,21 +29,23 @@ export interface JoinOptions extends TimeoutOptions {
   readonly replace?: boolean | undefined;
 }
 
-type Wish = Omit<JoinRequest, 'id' | 'clusterID'>;
-type Leader = LeaderInfo & { readonly clusterID: string };
+type Wish = Omit<JoinRequest, keyof Addressee>;
+type Leader = LeaderInfo & Addressee;
 
 /** Returns the leader that this server hears from as a member. */
 function ownLeader(local: LocalServer): Leader | null {
   const leader = local.raft.leaderWithID();
   if (leader.address === '' || !isMember(local)) return null;
-  return { ...leader, clusterID: local.raft.clusterID() };
+  const via = { id: local.id, address: local.address };
+  return { ...leader, clusterID: local.raft.clusterID(), via };
 }
 
 async function askSeed(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {
-  const { id, clusterID, leader } = await identify(local, seed, signal);
+  const { id, address, clusterID, leader } = await identify(local, seed, signal);
   if (id === local.id) throw new Error(`${seed} has this server's ID`);
   if (leader === null) throw new Error(`${seed} knows no leader`);
-  if ([clusterID, ''].includes(local.raft.clusterID())) return { ...leader, clusterID };
+  const via = { id, address };
+  if ([clusterID, ''].includes(local.raft.clusterID())) return { ...leader, clusterID, via };
   throw new Error(`${seed} belongs to another cluster`);
 }
 
@@ -68,7 +70,7 @@ async function askSeeds(local: LocalServer, seeds: ServerAddress[], signal: Abor
 }
 
 async function askLeader(local: LocalServer, leader: Leader, wish: Wish, signal: AbortSignal) {
-  const request = { id: leader.id, clusterID: leader.clusterID, ...wish };
+  const request = { id: leader.id, clusterID: leader.clusterID, via: leader.via, ...wish };
   const address = dialAddress(local, leader);
   // Its own port would ask this server for the admin token.
   const isHere = leader.id === local.id && leader.address === local.address;

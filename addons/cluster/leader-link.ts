@@ -47,7 +47,9 @@ export class LeaderLink {
     this.#term = raft.currentTerm();
     this.#clusterID = raft.clusterID();
     this.#address = dialAddress(local, leader);
-    this.#addressee = encodeBody({ id: leader.id, clusterID: this.#clusterID } satisfies Addressee);
+    const via = { id: local.id, address: local.address };
+    const addressee: Addressee = { id: leader.id, clusterID: this.#clusterID, via };
+    this.#addressee = encodeBody(addressee);
     this.#client = new RequestClient({
       layer: {
         dial: (...target) =>

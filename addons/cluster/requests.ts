@@ -7,6 +7,7 @@ import {
   assertNonEmptyString,
   assertString,
   objectOf,
+  optional,
   orNull,
   type Validator,
 } from '../../internal/validators.ts';
@@ -28,8 +29,9 @@ function peerRequest<Params, Result>(
   return { ...adminRequest(...definition), permission: 'peer' };
 }
 
-const addressee = { clusterID: assertString, id: assertString };
 const server = { id: assertNonEmptyString, address: assertNonEmptyString };
+/** `via` is the member that named the leader and the cluster: the sender, or its seed. */
+const addressee = { clusterID: assertString, id: assertString, via: optional(objectOf(server)) };
 
 /** Reads the server that a request is for. */
 export const readAddressee = objectOf(addressee);
@@ -68,11 +70,21 @@ export const JOIN = adminRequest(74, 'join', readJoin, readNothing);
 /** Asks any server who it is, and who leads. */
 export const IDENTIFY = peerRequest(75, 'identify', readNothing, readIdentity);
 
+/**
+ * A member whose snapshot came from Go may never learn the ID that the others have. If only one side
+ * has an ID, the configuration shows instead whether both are in one cluster.
+ */
+function isSameCluster({ raft }: LocalServer, { clusterID, via }: Addressee): boolean {
+  if (clusterID === raft.clusterID()) return true;
+  if (clusterID !== '' && raft.clusterID() !== '') return false;
+  return raft.status().members.some(({ id, address }) => id === via?.id && address === via.address);
+}
+
 /** Throws if a request was meant for another server or cluster that had this address. */
-export function assertAddressee({ raft, id }: LocalServer, to: Addressee): void {
-  const clusterID = raft.clusterID();
-  if (to.id === id && to.clusterID === clusterID) return;
+export function assertAddressee(local: LocalServer, to: Addressee): void {
+  const { raft, id } = local;
+  if (to.id === id && isSameCluster(local, to)) return;
   const expected = `${to.id} of cluster ${to.clusterID || 'unknown'}`;
-  const text = `expected ${expected}, got ${id} of cluster ${clusterID || 'unknown'}`;
+  const text = `expected ${expected}, got ${id} of cluster ${raft.clusterID() || 'unknown'}`;
   throw new RaftError('ERR_PEER_ID_MISMATCH', text);
 }
