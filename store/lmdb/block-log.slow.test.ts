@@ -277,3 +277,25 @@ it('refuses a store in an unknown format without changing it', async () => {
   await expect(newLMDBStore({ path })).rejects.toMatchObject({ code: 'ERR_STORE_FORMAT' });
   expect(before.equals(await readFile(join(path, 'data.mdb')))).toBe(true);
 });
+
+it('reuses the memory of a block only after its commit', async () => {
+  const { store, environment } = await open();
+  const large = (index: number): Log[] =>
+    commands(index, index).map((log) => ({ ...log, data: new Uint8Array(20_000).fill(index) }));
+  const commit = environment.commit.bind(environment);
+  const buffers: unknown[] = [];
+  let overlapping: Promise<void> | undefined;
+  vi.spyOn(environment, 'commit').mockImplementation((queue, records) => {
+    buffers.push(records[0]?.record.buffer);
+    const committed = commit(queue, records);
+    overlapping ??= Promise.resolve().then(() => store.storeLogs(large(2)));
+    return committed;
+  });
+  await store.storeLogs(large(1));
+  await overlapping;
+  await store.storeLogs(large(3));
+  expect(buffers).toHaveLength(3);
+  expect(buffers[1] === buffers[0]).toBe(false);
+  expect(new Set(buffers).size).toBe(2);
+  expect(await store.getLogRange(1, 3, ALL_BYTES)).toEqual([1, 2, 3].flatMap(large));
+});

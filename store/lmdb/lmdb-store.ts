@@ -12,6 +12,7 @@ import {
 import { checkLogs, checkRange, type DeletedRange, NO_ENTRIES } from '../arguments.ts';
 import { StableKeys } from '../stable-keys.ts';
 import { StagedCommitIndex } from '../staged-commit-index.ts';
+import { BlockBuffers } from './block-buffers.ts';
 import { BlockLog } from './block-log.ts';
 import type { LMDBEnvironment } from './lmdb-environment.ts';
 import { encodeBatch, MAX_BLOCK_BYTES } from './log-block.ts';
@@ -46,6 +47,7 @@ export class LMDBStore
 {
   /** @internal */
   readonly sharedRead: SharedRead = SHARED_READ;
+  readonly #buffers = new BlockBuffers();
   readonly #log: BlockLog;
   readonly #staged: StagedCommitIndex;
   readonly #maxBlockBytes: number;
@@ -140,9 +142,12 @@ export class LMDBStore
 
   /** Copies `logs` now, and returns the transaction that deletes `min` to `max` and stores them. */
   #prepareReplace({ min, max }: DeletedRange, logs: readonly Log[]): () => Promise<void> {
-    const batch = encodeBatch(logs, this.#maxBlockBytes);
+    const batch = encodeBatch(logs, this.#maxBlockBytes, (size) => this.#buffers.take(size));
     this.#staged.invalidateRange(min, max);
     const commitIndex = this.#staged.takeFor(logs);
-    return () => this.#log.write({ first: min, last: max }, batch, commitIndex);
+    return async () => {
+      await this.#log.write({ first: min, last: max }, batch, commitIndex);
+      for (const { record } of batch.blocks) this.#buffers.recycle(record);
+    };
   }
 }

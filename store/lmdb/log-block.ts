@@ -48,13 +48,9 @@ export interface Batch {
   readonly tracked: readonly number[];
 }
 
-/**
- * Encodes consecutive entries, starting at index `first`, as a block of `sizeBytes` bytes. Each
- * block gets a new buffer, because a reused one would be tied to lmdb-js's write thread.
- */
-function encodeBlock(first: number, logs: readonly Log[], sizeBytes: number): KeyedRecord {
+/** Encodes consecutive entries, starting at index `first`, as a key and a block that fill `bytes`. */
+function encodeBlock(first: number, logs: readonly Log[], bytes: Uint8Array): KeyedRecord {
   const last = first + (logs.length - 1);
-  const bytes = allocate(KEY_BYTES + sizeBytes);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   setInt64(view, 0, last);
   setInt64(view, KEY_BYTES + FIRST_INDEX, first);
@@ -80,7 +76,11 @@ function inIndexOrder(logs: readonly Log[]): readonly Log[] {
 /**
  * Copies entries, in any order, into new blocks. Throws `ERR_INVALID_ARGUMENT` for an invalid entry.
  */
-export function encodeBatch(logs: readonly Log[], maxBlockBytes = MAX_BLOCK_BYTES): Batch {
+export function encodeBatch(
+  logs: readonly Log[],
+  maxBlockBytes = MAX_BLOCK_BYTES,
+  takeBytes = allocate,
+): Batch {
   const blocks: KeyedRecord[] = [];
   const ranges: IndexRange[] = [];
   const tracked: number[] = [];
@@ -89,7 +89,7 @@ export function encodeBatch(logs: readonly Log[], maxBlockBytes = MAX_BLOCK_BYTE
   let sizeBytes = BLOCK_HEADER_BYTES;
   const finishBlock = (): void => {
     if (pending.length === 0) return;
-    blocks.push(encodeBlock(first, pending, sizeBytes));
+    blocks.push(encodeBlock(first, pending, takeBytes(KEY_BYTES + sizeBytes)));
     pushRange(ranges, first, first + (pending.length - 1));
     pending = [];
     sizeBytes = BLOCK_HEADER_BYTES;
