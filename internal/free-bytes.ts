@@ -14,8 +14,9 @@ const unshared = new WeakSet<object>();
 
 /**
  * Declares that a stream or sink of this library neither keeps the chunks that pass through it nor
- * shows them to other code, and that no two chunks that it produces share memory. For a buffer, it
- * declares that only the library has seen it.
+ * shows them to other code, and that no two chunks that it produces share memory. For a log store,
+ * it declares that every read returns new copies. For a buffer, it declares that only the library
+ * has seen it, and for an AppendEntries request, that nothing else needs the data of its entries.
  */
 export function markUnshared(carrier: object): void {
   unshared.add(carrier);

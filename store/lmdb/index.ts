@@ -15,6 +15,7 @@
  */
 
 import { assertOptions, checkObject } from '../../internal/checks.ts';
+import { markUnshared } from '../../internal/free-bytes.ts';
 import { recordStartupFailure } from '../failure-file.ts';
 import { LMDBEnvironment } from './lmdb-environment.ts';
 import { LMDBStore } from './lmdb-store.ts';
@@ -65,7 +66,9 @@ export async function newLMDBStore(pathOrOptions: string | LMDBStoreOptions): Pr
     options.skipPageChecks,
   );
   try {
-    return new LMDBStore(environment);
+    const store = new LMDBStore(environment);
+    markUnshared(store);
+    return store;
   } catch (thrown) {
     await environment.close();
     await recordStartupFailure(options.path, thrown);

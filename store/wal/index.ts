@@ -17,6 +17,7 @@
 
 import { assertOptions, checkObject } from '../../internal/checks.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { markUnshared } from '../../internal/free-bytes.ts';
 import { integerInRange } from '../../internal/validators.ts';
 import { recordStartupFailure } from '../failure-file.ts';
 import { LMDBEnvironment } from '../lmdb/lmdb-environment.ts';
@@ -79,7 +80,9 @@ export async function newWALStore(pathOrOptions: string | WALStoreOptions): Prom
   try {
     const { owner } = environment;
     const parts = { files: nodeFileSystem, database: environment, owner, segmentBytes };
-    return new WALStore(environment, await openSegments(parts));
+    const store = new WALStore(environment, await openSegments(parts));
+    markUnshared(store);
+    return store;
   } catch (thrown) {
     await environment.close();
     const error = openError(thrown, path);

@@ -1,4 +1,5 @@
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { isUnshared } from '../../internal/free-bytes.ts';
 import type { Decoder } from '../../internal/msgpack/decode.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
@@ -89,6 +90,12 @@ export class ClientConnection implements StreamHandler {
     });
     if (this.#pending.length === 1) this.#startDeadline(timeoutMs);
     if (!writeAll(this.#stream, parts)) this.#drained ??= newDeferred();
+  }
+
+  /** Frees chunks that only the requests sent so far refer to, unless user code can see them. */
+  freeAfterWrites(chunks: readonly Uint8Array[]): void {
+    if (chunks.length === 0 || this.#failure !== null || !isUnshared(this.#stream)) return;
+    this.#stream.freeAfterWrites?.(chunks);
   }
 
   /**

@@ -113,6 +113,13 @@ function isCacheable({ data, extensions }: Log): boolean {
   return (data?.length ?? 0) + (extensions?.length ?? 0) <= MAX_CACHED_ENTRY_BYTES;
 }
 
+/** Returns the data of the entries that are too large for the cache of {@link encodeParts}. */
+export function uncachedData({ entries }: AppendEntriesRequest): Uint8Array[] {
+  return (entries ?? []).flatMap((log) =>
+    log.data === null || isCacheable(log) ? [] : [log.data],
+  );
+}
+
 function writeRequest(request: RPCRequest, timeFormat: TimeFormat): Encoder {
   const to = new Encoder(sizeHint(request), timeFormat, MAX_COPIED_BYTES);
   to.byte(requestTypes[request.kind]);

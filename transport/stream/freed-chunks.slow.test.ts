@@ -34,6 +34,24 @@ describe('freeing chunks', () => {
     expect(chunk.length).toBe(0);
   });
 
+  it.for(['finishes', 'fails', 'is destroyed'])(
+    'frees the chunk of an earlier write only on success: it %s',
+    async (outcome, context) => {
+      needs(context, 'ArrayBuffer transfer');
+      const finishers: ((error?: Error) => void)[] = [];
+      const socket = new Duplex({ read() {}, write: (_, __, done) => void finishers.push(done) });
+      const [connection, chunk] = [wrapOwnSocket(socket), new Uint8Array(SIZE)];
+      connection.write(chunk);
+      connection.freeAfterWrites([chunk]);
+      await setImmediate();
+      expect(chunk.length).toBe(SIZE);
+      if (outcome === 'is destroyed') socket.destroy();
+      for (const done of finishers) done(outcome === 'fails' ? new Error('reset') : undefined);
+      await setImmediate();
+      expect(chunk.length).toBe(outcome === 'finishes' ? 0 : SIZE);
+    },
+  );
+
   it('keeps a chunk whose write has failed', async () => {
     const { chunk, finish } = startWrite(wrapOwnSocket);
     await finish(new Error('reset'));

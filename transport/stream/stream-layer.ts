@@ -48,6 +48,8 @@ export interface StreamConnection {
   writeMany?(chunks: readonly Uint8Array[]): boolean;
   /** @internal Like `write`, and frees `chunk` once it is sent. Call it through `writeOwned`. */
   writeAndFree?(chunk: Uint8Array): boolean;
+  /** @internal Frees `chunks` once everything written so far is sent. Only for an unshared stream. */
+  freeAfterWrites?(chunks: readonly Uint8Array[]): void;
   /** Pauses reading until `resume`; a few more bytes may still arrive. */
   pause(): void;
   /** Continues reading after `pause`. */

@@ -1,5 +1,6 @@
 import { requireSync } from '../../../internal/callbacks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
+import { isUnshared } from '../../../internal/free-bytes.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { invalidStoreResult, isIndex } from '../../arguments.ts';
 import { type Config, clockOf } from '../../config.ts';
@@ -89,6 +90,11 @@ export class CheckedLogs implements LogStore, MonotonicLogStore {
             result.every((index, at) => isIndex(index) && index > (result[at - 1] ?? 0)),
         );
     }
+  }
+
+  /** True if each read returns new copies that user code cannot see. */
+  get isUnshared(): boolean {
+    return isUnshared(this.#store);
   }
 
   isMonotonic(): boolean {

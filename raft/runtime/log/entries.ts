@@ -3,6 +3,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { TaskGroup } from '../../../internal/task-group.ts';
 import { isRangeReading, type Log, type LogStore } from '../../ports/log.ts';
 import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
+import { CheckedLogs } from './checked-stores.ts';
 import { LogSize } from './log-size.ts';
 import type { Watchdog } from './watchdog.ts';
 
@@ -73,6 +74,11 @@ export class Entries {
   /** False if the store needs one call per entry, which disables read-ahead. */
   get readsRanges(): boolean {
     return isRangeReading(this.#store);
+  }
+
+  /** True if only the caller of {@link read} refers to the entries that come from the store. */
+  get isStoreUnshared(): boolean {
+    return this.#store instanceof CheckedLogs && this.#store.isUnshared;
   }
 
   /** True when entry `index` can be read without the store. */

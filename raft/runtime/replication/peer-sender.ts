@@ -1,5 +1,6 @@
 import { requireSync } from '../../../internal/callbacks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
+import { isUnshared, markUnshared } from '../../../internal/free-bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { formatPeer, type ServerAddress } from '../../configuration.ts';
@@ -21,7 +22,7 @@ import type { AppendPipeline } from '../../ports/transport.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { outcomeOf } from './outbound.ts';
-import { Throttle } from './throttle.ts';
+import { summarize, Throttle } from './throttle.ts';
 
 /** A follower is considered unreachable after this many election timeouts without a response. */
 const UNREACHABLE_ELECTION_TIMEOUTS = 3;
@@ -237,6 +238,11 @@ export class PeerSenders {
       }
       this.#context.stepPeer({ kind: 'sendFailed', peer, epoch, error });
     };
+    const logs = request.entries ?? [];
+    const sent = summarize(logs);
+    // Lets the transport free the entries' data, so nothing below may use it.
+    if (pipeline.readAhead.isUnshared(logs) && isUnshared(pipeline.transport))
+      markUnshared(request);
     let accepted: Promise<unknown>;
     try {
       // A user's transport may return a plain value.
@@ -245,7 +251,7 @@ export class PeerSenders {
       accepted = Promise.reject(error);
     }
     pipeline.waiting.push(this.#recordSent(effect, request));
-    accepted.then(() => pipeline.throttle.onSent(request.entries ?? [], ready), failed);
+    accepted.then(() => pipeline.throttle.onSent(sent, ready), failed);
   }
 
   /** Handles the replies, which arrive in the order of the requests. Go: `pipelineDecode`. */

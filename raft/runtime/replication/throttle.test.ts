@@ -3,7 +3,7 @@ import { newContext } from '../../../dev/fixtures/context.ts';
 import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
 import { logOf, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { NODE_LIMITS } from '../shared/node-limits.ts';
-import { Throttle } from './throttle.ts';
+import { summarize, Throttle } from './throttle.ts';
 
 /**
  * Simulates a lagging follower that receives one full-size request every 5 ms while entries commit
@@ -30,7 +30,7 @@ function setUp({
     context.entries.append([inMemory ? old : logOf(1000, 1, newBytes)], 0);
     node.commitIndex += commits;
     peer.inFlight = 1;
-    throttle.onSent([old], () => {
+    throttle.onSent(summarize([old]), () => {
       resumed += 1;
     });
     await time.pass(5);

@@ -23,6 +23,20 @@ const MEMORY_OVERHEAD_BYTES = 80;
  */
 const REQUEST_SHARE = 1 / 4;
 
+/** What a {@link Throttle} needs to know of a request's entries. */
+interface Summary {
+  readonly firstIndex: number | undefined;
+  /** Their size on disk. */
+  readonly bytes: number;
+}
+
+/** Call it before sending `logs`, because the transport may free their data. */
+export function summarize(logs: readonly Log[]): Summary {
+  let bytes = 0;
+  for (const log of logs) bytes += sizeOf(log) - MEMORY_OVERHEAD_BYTES;
+  return { firstIndex: logs[0]?.index, bytes };
+}
+
 /**
  * Throttles replication to a lagging follower, because catch-up competes with client writes for
  * disk and CPU. While entries commit without this follower, it receives the log in small bursts,
@@ -54,16 +68,15 @@ export class Throttle {
   }
 
   /** Records that these entries were sent, and calls `resume` when the next request may follow. */
-  onSent(logs: readonly Log[], resume: () => void): void {
+  onSent({ firstIndex, bytes }: Summary, resume: () => void): void {
     const { entries, node, dependencies } = this.#context;
     const { requestBytes } = dependencies.limits;
-    const [first] = logs;
-    if (first === undefined || entries.isInMemory(first.index)) {
+    if (firstIndex === undefined || entries.isInMemory(firstIndex)) {
       this.requestBytes = requestBytes;
       this.#endBurst();
       return resume();
     }
-    for (const log of logs) this.#burstBytes += sizeOf(log) - MEMORY_OVERHEAD_BYTES;
+    this.#burstBytes += bytes;
     if (this.#burstBytes < this.requestBytes) return resume();
     const canThrottle = this.#canThrottle();
     this.requestBytes = canThrottle ? REQUEST_SHARE * requestBytes : requestBytes;
