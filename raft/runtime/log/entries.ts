@@ -3,7 +3,6 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { TaskGroup } from '../../../internal/task-group.ts';
 import { isRangeReading, type Log, type LogStore } from '../../ports/log.ts';
 import { NODE_LIMITS, type NodeLimits } from '../shared/node-limits.ts';
-import { CheckedLogs } from './checked-stores.ts';
 import { LogSize } from './log-size.ts';
 import type { Watchdog } from './watchdog.ts';
 
@@ -44,7 +43,7 @@ export function takeEntries(
  * yet stay in memory, because the store cannot return them.
  */
 export class Entries {
-  readonly #store: LogStore;
+  readonly #store: LogStore & { readonly isUnshared?: boolean };
   readonly #watchdog: Watchdog | null;
   readonly #limits: NodeLimits;
   readonly #recent = new RingBuffer<Log>(1024);
@@ -78,7 +77,7 @@ export class Entries {
 
   /** True if only the caller of {@link read} refers to the entries that come from the store. */
   get isStoreUnshared(): boolean {
-    return this.#store instanceof CheckedLogs && this.#store.isUnshared;
+    return this.#store.isUnshared === true;
   }
 
   /** True when entry `index` can be read without the store. */
