@@ -23,7 +23,10 @@ import {
   type Raft,
   type SnapshotStore,
 } from '../index.ts';
+import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { capabilitiesOf } from '../raft/fsm-capabilities.ts';
+import { checksumInThread } from '../snapshot/file/checksum-in-thread.ts';
+import { FileSnapshotStore } from '../snapshot/file/file-snapshot-store.ts';
 import { newFileSnapshotStore, newInmemSnapshotStore } from '../snapshot/index.ts';
 import { newInmemStore } from '../store/index.ts';
 import { newInmemTransport } from '../transport/index.ts';
@@ -282,15 +285,19 @@ it("frees the snapshot worker's FSM after a build", async () => {
 });
 
 it('verifies a large snapshot in a thread while other groups are building', async () => {
-  const snaps = await fileStore();
+  const threadChecksumBytes = 8 * 1024 * 1024;
+  const workers = { checksumOf: checksumInThread };
+  const init = { fileSystem: nodeFileSystem, workers, threadChecksumBytes };
+  const snaps = await FileSnapshotStore.open(directory, 1, init);
   const { raft, store } = await start(snaps);
-  await snapshotAfter(raft, 'x'.repeat(8 * 1024 * 1024));
+  await snapshotAfter(raft, 'x'.repeat(threadChecksumBytes));
   await raft.shutdown();
   for (let group = 0; group < 2; group += 1) {
     await stuckSnapshot((await start(newInmemSnapshotStore())).raft, 'spins');
   }
   const threadsBefore = threads.length;
-  const { fsm, logger } = await start(await fileStore(), MODULE, store);
+  const reopened = await FileSnapshotStore.open(directory, 1, init);
+  const { fsm, logger } = await start(reopened, MODULE, store);
   expect(fsm.commands).toHaveLength(1);
   expect(threads.length - threadsBefore).toBe(2); // one builds, the other has verified
   expect(logger.of('worker thread failed to verify snapshot')).toEqual([]);

@@ -55,6 +55,8 @@ export interface FileSnapshotStoreInit {
   readonly chunkBytes?: number;
   /** The number of bytes written between syncs. */
   readonly syncStepBytes?: number;
+  /** The size from which `workers` verify a file. */
+  readonly threadChecksumBytes?: number;
 }
 
 /**
@@ -70,6 +72,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
   readonly #retain: number;
   readonly #chunkBytes: number;
   readonly #syncStepBytes: number | undefined;
+  readonly #threadChecksumBytes: number;
   #lastNameMs = 0;
   #lastReap: Promise<void> = Promise.resolve();
   #leftoversRemoved: Promise<void> | null = null;
@@ -83,6 +86,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
     this.#retain = retain;
     this.#chunkBytes = init.chunkBytes ?? CHUNK_BYTES;
     this.#syncStepBytes = init.syncStepBytes;
+    this.#threadChecksumBytes = init.threadChecksumBytes ?? THREAD_CHECKSUM_MIN_BYTES;
   }
 
   /** @internal Like `newFileSnapshotStore`, but works on any file system. */
@@ -348,7 +352,7 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
   }
 
   async #checksumOf(file: ReadableFile, path: string, sizeBytes: number): Promise<Uint8Array> {
-    if (this.#workers === null || sizeBytes < THREAD_CHECKSUM_MIN_BYTES) {
+    if (this.#workers === null || sizeBytes < this.#threadChecksumBytes) {
       return checksumOf(file, this.#chunkBytes);
     }
     try {
