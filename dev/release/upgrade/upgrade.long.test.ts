@@ -5,34 +5,37 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { GENEROUS_MS } from '../../fixtures/real-world.ts';
 import { killChildren } from '../../processes/cluster/program.ts';
 import { ROOT } from '../../root.ts';
-import { lastReleaseTag, RELEASES } from '../history.ts';
+import { lastReleaseTag, RELEASES, UNTAGGED_BUILDS } from '../history.ts';
 import { buildRelease } from './build-release.ts';
-import { type State, UpgradeCluster } from './upgrade-cluster.ts';
+import { type Build, type State, UpgradeCluster } from './upgrade-cluster.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
 const tag = lastReleaseTag();
-const current = { name: 'the current build', root: ROOT };
-const released = tag === null ? current : { name: tag, root: directory };
+const current: Build = { name: 'the current build', root: ROOT };
+const earlierBuilds = (tag === null ? UNTAGGED_BUILDS : [tag]).map(
+  (name): Build => ({ name, root: join(directory, name) }),
+);
 
 /**
  * Each step names the member to restart, its new build, and whether it must install a snapshot. In
  * each direction, the first member catches up from the other build's snapshot, the second from the
  * log.
  */
-const STEPS = [
-  ['a', current, true],
-  ['b', current, false],
-  ['c', current, true],
-  ['c', released, true],
-  ['b', released, false],
-  ['a', released, true],
-] as const;
+function stepsFrom(released: Build) {
+  return [
+    ['a', current, true],
+    ['b', current, false],
+    ['c', current, true],
+    ['c', released, true],
+    ['b', released, false],
+    ['a', released, true],
+  ] as const;
+}
 
 beforeAll(async () => {
-  console.log(`upgrading from ${released.name}`);
-  if (tag !== null) return await buildRelease(tag, directory);
-  // Each version has fixtures, so a second folder means that this clone lacks a tag.
-  const versions = await readdir(join(ROOT, RELEASES));
+  if (tag !== null) return;
+  // Each version has fixtures, so a second one after 1.0.0 means that this clone lacks a tag.
+  const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !one.startsWith('1.0.0'));
   expect(versions, 'the last release has no tag: fetch the full history and tags').toHaveLength(1);
 });
 afterAll(async () => {
@@ -43,9 +46,13 @@ afterAll(async () => {
 const isJob = (line: string): boolean => line.startsWith('job ');
 
 /** Rolls forward and back, and checks every member after each step. */
-async function rollAll(cluster: UpgradeCluster, check: (state: State) => void): Promise<void> {
+async function rollAll(
+  released: Build,
+  cluster: UpgradeCluster,
+  check: (state: State) => void,
+): Promise<void> {
   await cluster.startAll(released);
-  for (const [id, build, needsSnapshot] of STEPS) {
+  for (const [id, build, needsSnapshot] of stepsFrom(released)) {
     await cluster.roll(id, build, needsSnapshot);
     const states = await cluster.states();
     const longest = states
@@ -76,28 +83,35 @@ async function rollAll(cluster: UpgradeCluster, check: (state: State) => void): 
   console.log(`${cluster.acknowledged.length} writes were acknowledged`);
 }
 
-// These run concurrently, because they are mostly idle.
-describe.concurrent('rolling upgrade from the last release and rollback, under load', () => {
-  it('applies every acknowledged write exactly once on three Raft nodes', async () => {
+describe.for(earlierBuilds)('rolling upgrade from $name and rollback, under load', (released) => {
+  const data = join(released.root, 'data');
+  beforeAll(() => buildRelease(released.name, released.root));
+
+  // These run concurrently, because they are mostly idle.
+  it.concurrent('applies every acknowledged write exactly once on three Raft nodes', async () => {
     const kinds = { a: 'wal', b: 'lmdb', c: 'wal' } as const;
-    await rollAll(new UpgradeCluster(join(directory, 'plain'), kinds), () => {});
+    await rollAll(released, new UpgradeCluster(join(data, 'plain'), kinds), () => {});
   });
 
-  it('applies every acknowledged write exactly once on three LMDB nodes', async () => {
+  it.concurrent('applies every acknowledged write exactly once on three LMDB nodes', async () => {
     const kinds = { a: 'lmdb', b: 'lmdb', c: 'lmdb' } as const;
-    await rollAll(new UpgradeCluster(join(directory, 'lmdb'), kinds), () => {});
+    await rollAll(released, new UpgradeCluster(join(data, 'lmdb'), kinds), () => {});
   });
 
-  it('applies writes exactly once on three replicas while an old diskless worker keeps its lock', async () => {
+  it.concurrent('applies writes exactly once on three replicas while an old diskless worker keeps its lock', async () => {
     // The lock holder's writes carry its fencing token, and every step waits for one of them.
     const kinds = { a: 'replica', b: 'replica', c: 'replica', holder: 'holder' } as const;
     let tokens: number[] = [];
-    await rollAll(new UpgradeCluster(join(directory, 'replicas'), kinds), ({ lines, isFree }) => {
-      expect(isFree).toBe(false);
-      expect(lines.filter((line) => line === 'once')).toHaveLength(1);
-      tokens = lines.filter(isJob).map((line) => Number(line.split(' ')[1]));
-      expect(tokens, 'fencing tokens never decrease').toEqual(tokens.toSorted((a, b) => a - b));
-    });
+    await rollAll(
+      released,
+      new UpgradeCluster(join(data, 'replicas'), kinds),
+      ({ lines, isFree }) => {
+        expect(isFree).toBe(false);
+        expect(lines.filter((line) => line === 'once')).toHaveLength(1);
+        tokens = lines.filter(isJob).map((line) => Number(line.split(' ')[1]));
+        expect(tokens, 'fencing tokens never decrease').toEqual(tokens.toSorted((a, b) => a - b));
+      },
+    );
     expect(new Set(tokens).size, 'the job moved between replicas').toBeGreaterThan(2);
   });
 });
