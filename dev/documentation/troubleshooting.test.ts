@@ -7,7 +7,7 @@ const runbooks = ['docs/operations/troubleshooting.md', 'docs/operations/disaste
 const errors = readText('docs/reference/errors.md');
 const sources = allSources().filter(({ path }) => !isTest(path));
 const product = sources.filter(({ path }) =>
-  /^(browser\.ts|(raft|internal|transport|store|snapshot|worker|observer|addons\/(admin|cli|replica))\/)/.test(
+  /^(browser\.ts|(raft|internal|transport|store|snapshot|worker|observer|addons\/(admin|cli|cluster|replica))\/)/.test(
     path,
   ),
 );
