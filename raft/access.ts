@@ -34,6 +34,8 @@ export interface NodeAccess extends StateSource {
   wasRemoved(id: ServerID): boolean;
   /** True if `id` is a nonvoter that gets no entries, because no leader has accepted its data yet. */
   isUnchecked(id: ServerID): boolean;
+  /** True if this server started empty, and no leader has caught it up or readmitted it yet. */
+  isNew(): boolean;
   /** Called when `shutdown()` may transfer the leadership. The transfer waits for its result. */
   beforeHandover: (() => Promise<void> | undefined) | null;
   /** Wraps the node's logger in a filter. */
@@ -67,6 +69,7 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
     isBacklogged: () => runner.requests.isBacklogged,
     wasRemoved: (id) => runner.node.formerMembers.get(id) !== undefined,
     isUnchecked: (id) => isUnchecked(runner.node, id),
+    isNew: () => runner.published.isNew,
     beforeHandover: null,
     filterLog(filter) {
       if (runner.node.logger instanceof ComponentLogger) runner.node.logger.filter(filter);

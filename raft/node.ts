@@ -130,7 +130,8 @@ export interface RaftNode {
   /**
    * Waits until the local FSM has applied the entry at `index`. For a linearizable read on a
    * follower, pass an index returned by the leader's `readIndex()`. After a restart, this also
-   * waits until a leader has confirmed the restored state. No Go equivalent.
+   * waits until a leader has confirmed the restored state, and has readmitted a voter that lost its
+   * data. No Go equivalent.
    *
    * For follower reads, set `Config.eagerCommit` on every server. Otherwise, a read that follows a
    * write can wait up to twice `commitTimeout` for the follower to learn of the commit.

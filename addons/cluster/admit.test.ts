@@ -76,3 +76,19 @@ it('confirms an emptied voter only while the intact voters are a majority', asyn
   await sim.call(emptied, () => emptied.cluster.readIndex());
   expect([emptied.members, emptied.fsm.applied]).toEqual([['a', 'b', 'c'], ['kept']]);
 });
+
+it.each([false, true])(
+  'lets a rollout that waits for join replace every disk (nonvoter: %s)',
+  async (nonvoter) => {
+    const sim = new SimulatedCluster();
+    const { a, b, c, seeds } = await sim.three({ config: { maxAppendEntries: 1 } });
+    await sim.call(a, () => Promise.all(Array.from({ length: 200 }, () => a.apply('x'))));
+    for (const old of [c, b, a]) {
+      old.host.wipe('kill');
+      const emptied = await sim.restart(old);
+      await sim.call(emptied, () => emptied.cluster.join(seeds, { nonvoter }));
+      expect(emptied.raft.lastIndex()).toBeGreaterThan(200);
+      expect(sim.hosts.nodes.flatMap(({ raft }) => raft?.status().emptiedVoters)).toEqual([]);
+    }
+  },
+);

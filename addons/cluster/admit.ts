@@ -45,13 +45,14 @@ export function listsJoiner(
 
 /** Confirms with a quorum that the joiner is a member. */
 export async function isJoined(local: LocalServer, request: JoinRequest): Promise<boolean> {
-  await confirmedStatus(local, request);
+  const { emptiedVoters } = await confirmedStatus(local, request);
   if (!listsJoiner(local, request)) return false;
   const { id } = request.joiner;
   // Returning false would make the joiner ask for a change, which needs the admin permission.
   if (local.raft.access.isUnchecked(id)) {
     throw notReady(`the leader has not accepted the data of ${id}; its log says why`);
   }
+  if (emptiedVoters.includes(id)) throw notReady(`${id} has lost its data, and is catching up`);
   return true;
 }
 

@@ -69,18 +69,29 @@ async function askSeeds(local: LocalServer, seeds: ServerAddress[], signal: Abor
   }
 }
 
+/** The leader may not have noticed yet that a voter is empty, and a rollout must not continue. */
+function assertCounts({ raft }: LocalServer): void {
+  if (!raft.access.isNew()) return;
+  throw new RaftError('ERR_SERVER_NOT_READY', 'this server started empty, and is catching up');
+}
+
 async function askLeader(local: LocalServer, leader: Leader, wish: Wish, signal: AbortSignal) {
   const request = { id: leader.id, clusterID: leader.clusterID, via: leader.via, ...wish };
   const address = dialAddress(local, leader);
   // Its own port would ask this server for the admin token.
   const isHere = leader.id === local.id && leader.address === local.address;
-  const confirm = () =>
-    isHere ? isJoined(local, request) : callOnce(local, address, IS_JOINED, request, signal);
-  if (await confirm()) return;
-  signal.throwIfAborted();
-  await (isHere ? admit(local, request) : callOnce(local, address, JOIN, request, signal));
-  if (await confirm()) return;
-  throw new RaftError('ERR_CONFIGURATION_CHANGED', 'the configuration is not committed yet');
+  const confirm = (asked: JoinRequest) =>
+    isHere ? isJoined(local, asked) : callOnce(local, address, IS_JOINED, asked, signal);
+  if (!(await confirm(request))) {
+    signal.throwIfAborted();
+    await (isHere ? admit(local, request) : callOnce(local, address, JOIN, request, signal));
+    if (!(await confirm(request))) {
+      throw new RaftError('ERR_CONFIGURATION_CHANGED', 'the configuration is not committed yet');
+    }
+  }
+  if (!local.raft.access.isNew()) return;
+  // A voter keeps its vote even if it does not ask for one.
+  if (!wish.nonvoter || (await confirm({ ...request, nonvoter: false }))) assertCounts(local);
 }
 
 /** See `ClusterMember.join`. */
@@ -105,7 +116,7 @@ export function join(local: LocalServer, given: Seeds, options: JoinOptions): Fu
       } catch (error) {
         if (!(error instanceof UnsupportedServerError)) throw error;
         // Otherwise, no member could restart during a migration or a rolling upgrade.
-        if (known !== null && listsJoiner(local, wish)) return;
+        if (known !== null && listsJoiner(local, wish)) return assertCounts(local);
         const remedy = 'Add this server on that leader, or transfer the leadership';
         throw new RaftError(error.code, `the leader ${error.message}. ${remedy}`);
       }

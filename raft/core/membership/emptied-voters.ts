@@ -148,15 +148,22 @@ export function unlistFormerVoters(node: NodeState, out: Effects): void {
 }
 
 /**
- * Returns the header of a request with entries or a commit index. Once the other voters have
- * committed an emptied voter's no-op, its list leaves that voter out, which readmits it.
+ * Returns the header of a request with a commit index, whose entries end at `lastIndex`. Once the
+ * other voters have committed an emptied voter's no-op, the list of a request that catches it up
+ * leaves it out, which readmits it. An earlier one would let it apply entries, and so look ready.
  *
  * An intact follower that has accepted the current lists does not get them again until a request
  * fails, which keeps them off the write path.
  */
-export function appendHeader(node: NodeState, peer: Progress, commitIndex: number): RPCHeader {
+export function appendHeader(
+  node: NodeState,
+  peer: Progress,
+  commitIndex: number,
+  lastIndex: number,
+): RPCHeader {
   const { self } = node;
-  if (peer.readmitIndex > 0 ? commitIndex >= peer.readmitIndex : peer.hidesMark) {
+  const readmits = commitIndex >= peer.readmitIndex && lastIndex >= commitIndex;
+  if (peer.readmitIndex > 0 ? readmits : peer.hidesMark) {
     return headerWithout(node, peer.server.id);
   }
   if (node.leaderHeader?.base !== self.header) {

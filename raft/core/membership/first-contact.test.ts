@@ -72,7 +72,7 @@ describe('an unchecked nonvoter', () => {
 
   it('stays checked on a follower that gets an older request late', () => {
     const { node, probe } = withUnchecked();
-    const header = (): RPCHeader => appendHeader(node, peerOf(node, 'b'), node.commitIndex);
+    const header = (): RPCHeader => appendHeader(node, peerOf(node, 'b'), 0, 0);
     const older = header();
     runMainLoop(node, respondToProbe(node, probe));
     const follower = newNode({ id: 'b' });

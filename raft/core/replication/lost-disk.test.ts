@@ -59,8 +59,8 @@ describe('readmission of an emptied voter', () => {
     const early = heartbeat();
     markAppended(node, 2);
     ackFrom(node, 'b', 2);
-    const listFor = () =>
-      decodeLists(appendHeader(node, peer, node.commitIndex).knownServers ?? null).voters;
+    const listFor = (lastIndex = node.commitIndex) =>
+      decodeLists(appendHeader(node, peer, node.commitIndex, lastIndex).knownServers).voters;
     return { node, leadership, peer, early, heartbeat, listFor };
   }
 
@@ -74,6 +74,7 @@ describe('readmission of an emptied voter', () => {
     expect([node.commitIndex, listFor()]).toEqual([2, ['a', 'b']]);
     ackFrom(node, 'c', 3);
     expect([node.commitIndex, listFor()]).toEqual([3, ['a', 'c']]);
+    expect(listFor(2)).toEqual(['a', 'b', 'c']);
     heartbeatReplied(node, heartbeat(), { lastLog: 3 });
     expect([listFor(), [...node.emptiedVoters]]).toEqual([['a', 'b', 'c'], []]);
   });

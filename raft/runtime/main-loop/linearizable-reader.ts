@@ -85,7 +85,8 @@ export class LinearizableReader {
 
   /**
    * Waits until the FSM has applied `index` and holds only state that a leader has confirmed, since
-   * a user restore may never commit. Returns early if the future settles.
+   * a user restore may never commit. For an emptied voter, that confirmation comes with its
+   * readmission, which must be durable. Returns early if the future settles.
    */
   async #untilReadable(index: number, future: SettableFuture<void>): Promise<void> {
     const fsm = this.#fsm;
@@ -93,7 +94,7 @@ export class LinearizableReader {
     if (turn !== undefined) await turn;
     if (future.isSettled) return;
     await fsm.untilFinished(index, future);
-    while (fsm.fsmIndex > this.#context.node.confirmedIndex && !future.isSettled) {
+    while (fsm.fsmIndex > this.#context.published.confirmedIndex && !future.isSettled) {
       if (this.#context.isStopped) throw ErrRaftShutdown;
       await this.#context.untilPublished();
       await fsm.untilFinished(index, future);

@@ -194,7 +194,7 @@ export class PeerSenders {
     const { node } = this.#context;
     const { self } = node;
     const request = new AppendEntriesRequest({
-      rpcHeader: appendHeader(node, peer, commitIndex),
+      rpcHeader: appendHeader(node, peer, commitIndex, prevIndex + logs.length),
       term: peer.leadership.term,
       leader: self.encodePeer(self.id, self.address),
       prevLogEntry: prevIndex,

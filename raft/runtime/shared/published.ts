@@ -15,6 +15,10 @@ export interface Published {
   readonly lastIndex: number;
   readonly commitIndex: number;
   readonly lastApplied: number;
+  /** See `NodeState.confirmedIndex`. */
+  readonly confirmedIndex: number;
+  /** True while this server has the mark of one that started empty. */
+  readonly isNew: boolean;
 }
 
 /** Returns the state to publish once the node's pending writes are durable. */
@@ -28,6 +32,8 @@ export function toPublished(node: NodeState): Published {
     lastIndex: lastIndexOf(node),
     commitIndex: node.commitIndex,
     lastApplied: node.lastApplied,
+    confirmedIndex: node.confirmedIndex,
+    isNew: node.known.isNew,
   };
 }
 
@@ -40,7 +46,5 @@ export function withStepDown(node: NodeState, previous: Published): Published {
     previous.role === RaftState.Leader || previous.role === RaftState.Candidate;
   const isFollower = node.role === RaftState.Follower || node.leadership?.isResigning === true;
   if (!wasLeaderOrCandidate || !isFollower) return previous;
-  const { term, lastIndex, commitIndex, lastApplied } = previous;
-  const role = RaftState.Follower;
-  return { term, role, leaderAddress: '', leaderID: '', lastIndex, commitIndex, lastApplied };
+  return { ...previous, role: RaftState.Follower, leaderAddress: '', leaderID: '' };
 }

@@ -223,6 +223,31 @@ describe('a voter that restarts empty under its old ID', () => {
     await time.result(b.raft.waitForApplied(index, 10_000));
     await nodes.close();
   });
+
+  it.each(['entries', 'a snapshot'])('is ready only once it counts, after %s', async (kind) => {
+    const config = { trailingLogs: 0, maxAppendEntries: 1 };
+    const nodes = await new TestCluster().start(3, () => ({ config }));
+    const { time } = nodes;
+    const a = await nodes.leader();
+    const [old = a] = nodes.nodes.filter((node) => node !== a);
+    await time.result(Promise.all(Array.from({ length: 20 }, () => a.raft.apply(utf8('x')))));
+    await time.pass(100);
+    if (kind === 'a snapshot') await time.result(a.raft.snapshot());
+    const b = await empty(nodes, old);
+    const set = b.store.set.bind(b.store);
+    let record = '';
+    b.store.set = async (key, value) => {
+      await new Promise<void>((resolve) => b.clock.setTimer(20, resolve));
+      await set(key, value);
+      if (key === KNOWN_SERVERS.key) record = new TextDecoder().decode(value);
+    };
+    b.prepareRestart();
+    nodes.connect();
+    await time.result(b.start());
+    const recordWhenReady = b.raft.waitForApplied(3).then(() => record);
+    expect(await time.result(recordWhenReady)).toContain('"isNew":false');
+    await nodes.close();
+  });
 });
 
 describe('the record of known servers', () => {
