@@ -21,7 +21,7 @@ export function fromTypeGuard<T>(
 
 /** Validates a non-empty string. */
 export const assertNonEmptyString: Validator<string> = (name, value) =>
-  typeof value === 'string' && value !== '' ? value : throwInvalid(name, 'a string', value);
+  assertString(name, value) || throwInvalid(name, 'a string that is not empty', value);
 
 /** Validates and trims a name or an address, which may come from a file or a list. */
 export const readTrimmed: Validator<string> = (name, value) =>

@@ -21,6 +21,7 @@ export {
   votersOf,
 } from './configuration.ts';
 export { COMPETING_PRE_VOTE, STALE_PRE_VOTE } from './core/election/pre-vote.ts';
+export { KNOWN_SERVERS } from './core/membership/known-servers.ts';
 export { majorityOf } from './core/quorum.ts';
 export { lineageOf } from './core/validate/cluster-id.ts';
 export { CHECKPOINT_MAGIC, isCheckpoint, readCheckpoint } from './durable/checkpoint-format.ts';
@@ -33,6 +34,7 @@ export {
   codeOf,
   hasCause,
   hasCode,
+  NEW_ID_HINT,
   wrapError,
 } from './errors.ts';
 export { failureOf } from './failure.ts';

@@ -72,6 +72,11 @@ describe('a new address', () => {
     '::1:1',
     'localhost,localhost:1',
     '$HOST:1',
+    ':1',
+    '0.0.0.0:1',
+    '0:1',
+    '[::]:1',
+    '[::ffff:0:0]:1',
   ])('is rejected by every call, before any write, if it is %j', async (address) => {
     const server = await open();
     const members = server.members('b', address);
@@ -107,7 +112,7 @@ describe('a new address', () => {
     'app_db_1:65535',
     'b.example.:1',
     'bücher.example:1',
-    ':1',
+    '10.0.0.0:1',
   ])('may be %s', async (address) => {
     const server = await open();
     await server.bootstrap(server.members('b', address));
@@ -150,6 +155,11 @@ describe('a new ID', () => {
     await expect(raft.addVoter(id, '127.0.0.1:1')).rejects.toMatchObject(INVALID_ID);
     await expect(raft.addNonvoter(id, '127.0.0.1:1')).rejects.toMatchObject(INVALID_ID);
     expect(await server.hasState()).toBe(false);
+
+    await raft.bootstrapCluster({ servers: [server.self] });
+    await raft.shutdown();
+    await expect(server.recover(members)).rejects.toMatchObject(INVALID_ID);
+    expect(await server.snaps.list()).toEqual([]);
   });
 
   it("is rejected if it only looks like this server's stored ID", async () => {

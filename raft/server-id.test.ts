@@ -21,6 +21,12 @@ describe('loadOrCreateServerID', () => {
     expect(await hasExistingState(store, store, newInmemSnapshotStore())).toBe(false);
   });
 
+  it('says that an empty name is empty', async () => {
+    await expect(loadOrCreateServerID(newInmemStore(), '')).rejects.toThrow(
+      'name must be a string that is not empty',
+    );
+  });
+
   it.each(['node1\n', '\ufeffnode1\r\n', ' node1 '])('trims the name %j', async (name) => {
     expect(await loadOrCreateServerID(newInmemStore(), name)).toMatch(/^node1-[0-9a-f]{8}$/);
   });

@@ -36,10 +36,15 @@ export function splitHostPort(address: string): HostPort {
   return { host, port };
 }
 
-/** Throws `ERR_INVALID_ADDRESS` unless a TCP connection to `address` could ever succeed. */
+/**
+ * Throws `ERR_INVALID_ADDRESS` unless `address` names one server. With a wildcard host, every machine
+ * would dial itself.
+ */
 export function assertDialable(address: ServerAddress): void {
-  if (splitHostPort(address).port !== 0) return;
-  const text = `expected an address with a port other than 0, got ${quoteAddress(address)}`;
+  const { host, port } = splitHostPort(address);
+  if (port !== 0 && !isUnspecified(host)) return;
+  const wanted = port === 0 ? 'a port other than 0' : 'a host that other servers can reach';
+  const text = `expected an address with ${wanted}, got ${quoteAddress(address)}`;
   throw new RaftError('ERR_INVALID_ADDRESS', text);
 }
 
@@ -49,7 +54,7 @@ export function joinHostPort(host: string, port: number): ServerAddress {
 }
 
 function isUnspecified(host: string): boolean {
-  return host === '' || /^(0\.0\.0\.0|[0:]+|::ffff:0\.0\.0\.0)$/.test(host);
+  return /^(?:[0:.]*|[0:]+:ffff:(?:0+:0+|0\.0\.0\.0))$/i.test(host);
 }
 
 /** True if `bound` is a loopback address, reachable only from this machine. */

@@ -167,7 +167,7 @@ function replySenderError(
     isMember
       ? 'ignoring reply from a different member than expected: correct the address'
       : 'ignoring reply from a server whose ID is not in the configuration: ' +
-          'if it lost its data, it needs a new ID, so stop it and follow ' +
+          'if it lost its data and so got a new ID, remove the expected member, and add it; see ' +
           'docs/operations/disaster-recovery.md#a-disk-is-lost. Restart it under the expected ID ' +
           'only with the original data directory of that ID. If it is an unrelated server, ' +
           'correct the address',
