@@ -27,6 +27,8 @@ class World {
   readonly queries: string[] = [];
   /** With a source after `dns` in nsswitch.conf, every failure is reported as ENOTFOUND. */
   hidesOutages = false;
+  /** If set, names are short, and exist only in this search domain. */
+  zone: string | null = null;
   peakThreads = 0;
   /** For how long both of libuv's lookup threads were taken, so that the application had to wait. */
   applicationWaitMs = 0;
@@ -36,12 +38,14 @@ class World {
 
   constructor() {
     const isGone = async (name: string): Promise<boolean> => {
-      const answer = this.#answers.get(name);
+      const [short = '', domain = null] = name.split('.');
+      const answer = domain === this.zone ? this.#answers.get(short) : 'no such name';
       this.queries.push(`${name}?`);
       await this.clock.sleep(answer === 'silence' ? 1000 : 1);
       return answer === 'no such name';
     };
-    this.names = new HostLookup((name) => this.#getaddrinfo(name), this.clock, isGone);
+    const domains = () => (this.zone === null ? [] : ['other', this.zone]);
+    this.names = new HostLookup((name) => this.#getaddrinfo(name), this.clock, isGone, domains);
   }
 
   answer(answer: Answer, ...names: string[]): void {
@@ -161,6 +165,14 @@ const REQUIREMENTS: Record<string, Requirement> = {
     },
     yields: [OLD, AT_ONCE_MS],
   },
+  'keeps the last address of a short name while the zone of its search domain fails': {
+    async given(world) {
+      world.hidesOutages = true;
+      world.zone = 'zone';
+      await world.change('refusal', 'a');
+    },
+    yields: [OLD, AT_ONCE_MS],
+  },
   'prefetches a name while dead names are being dialed': {
     async given(world) {
       await world.change('silence', ...DEAD);
@@ -184,6 +196,13 @@ const REQUIREMENTS: Record<string, Requirement> = {
   // A deleted name. Its address may pass to an empty server, which would follow our leader.
   'stops dialing the address of a deleted name': {
     given: (world) => world.change('no such name', 'a'),
+    yields: ['ENOTFOUND', AT_ONCE_MS],
+  },
+  'stops dialing the address of a short name that no search domain has': {
+    async given(world) {
+      world.zone = 'zone';
+      await world.change('no such name', 'a');
+    },
     yields: ['ENOTFOUND', AT_ONCE_MS],
   },
   'does not return to the address of a deleted name in a later outage': {

@@ -7,6 +7,7 @@ import { setBounded } from '../../internal/set-bounded.ts';
 import { poolThreads } from '../../internal/thread-pool.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { asError, hasCause, hasCode } from '../../raft/errors.ts';
+import { systemSearchDomains } from './search-domains.ts';
 import { splitHostPort } from './socket-address.ts';
 
 /** How long a caller waits for a lookup before falling back to cached addresses. */
@@ -62,6 +63,7 @@ export class HostLookup {
   readonly #system: SystemLookup;
   readonly #clock: Clock;
   readonly #isDeleted: (name: string) => Promise<boolean>;
+  readonly #searchDomains: () => string[];
   readonly #cache = new Map<string, LookupAddress[]>();
   /** Whether each name's last lookup was slow. */
   readonly #wasSlow = new Map<string, boolean>();
@@ -76,10 +78,12 @@ export class HostLookup {
     system: SystemLookup = (name) => dns.lookup(name, { all: true }),
     clock: Clock = systemClock,
     isDeleted = isDeletedFromDNS,
+    searchDomains = systemSearchDomains,
   ) {
     this.#system = system;
     this.#clock = clock;
     this.#isDeleted = isDeleted;
+    this.#searchDomains = searchDomains;
   }
 
   /** The `lookup` option for a socket. See {@link HostLookup.find} for the signals. */
@@ -171,13 +175,20 @@ export class HostLookup {
     } catch (error) {
       // A deleted name's address may pass to an empty server, which would follow our leader.
       const mayBeDeleted = this.#cache.has(name) && hasCode(error, 'ENOTFOUND');
-      if (mayBeDeleted && isWanted(lookup) && (await this.#isDeleted(name)))
+      if (mayBeDeleted && isWanted(lookup) && (await this.#isDeletedEverywhere(name)))
         this.#cache.delete(name);
       const cached = this.#cache.get(name);
       if (cached === undefined) result.reject(asError(error));
       else result.resolve(cached);
     }
     this.#lookups.delete(name);
+  }
+
+  /** The system resolver completes a name with the search domains, but a direct query does not. */
+  async #isDeletedEverywhere(name: string): Promise<boolean> {
+    const domains = name.endsWith('.') ? [] : this.#searchDomains();
+    const names = [name, ...domains.map((domain) => `${name}.${domain}`)];
+    return (await Promise.all(names.map((one) => this.#isDeleted(one)))).every(Boolean);
   }
 
   async #query(name: string, thread: 'main' | 'spare'): Promise<LookupAddress[]> {
