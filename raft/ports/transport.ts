@@ -102,6 +102,21 @@ export class RPC {
   }
 }
 
+/** @internal One of the addresses that a name resolves to. */
+export interface ResolvedAddress {
+  /** The IP address and port, in one spelling, or the original if the transport cannot resolve it. */
+  readonly address: ServerAddress;
+  /** What to dial. With TLS, it also carries the name that the certificate must match. */
+  readonly target: ServerAddress;
+}
+
+/** @internal How to resolve a name. */
+export interface ResolveOptions {
+  readonly signal: AbortSignal;
+  /** Waits for the name server, or fails, instead of falling back to the last known addresses. */
+  readonly isFresh: boolean;
+}
+
 /**
  * Sends requests between nodes. A call resolves with the peer's reply or rejects, within the
  * transport's own timeout. Go: `Transport`.
@@ -127,6 +142,8 @@ export interface Transport {
   assertDialable?(address: ServerAddress): void;
   /** @internal Caches the DNS result for `peer`, so that a later dial need not wait for DNS. */
   prefetchDNS?(peer: PeerName, signal: AbortSignal): Promise<void>;
+  /** @internal Returns every address that a dial of `peer` could reach. The ID may be empty. */
+  resolveAll?(peer: PeerName, options: ResolveOptions): Promise<ResolvedAddress[]>;
   /** Returns the channel of incoming requests, the same on every call. Go: `Transport.Consumer`. */
   consumer(): Channel<RPC>;
   /** Returns the address at which peers reach this node. Go: `Transport.LocalAddr`. */

@@ -1,5 +1,5 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
-import { isIP, type LookupFunction } from 'node:net';
+import { isIP, type LookupFunction, SocketAddress } from 'node:net';
 import { onAbort } from '../../internal/abort.ts';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
@@ -7,8 +7,9 @@ import { setBounded } from '../../internal/set-bounded.ts';
 import { poolThreads } from '../../internal/thread-pool.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { asError, hasCause, hasCode } from '../../raft/errors.ts';
+import type { ResolveOptions } from '../../raft/ports/transport.ts';
 import { systemSearchDomains } from './search-domains.ts';
-import { splitHostPort } from './socket-address.ts';
+import { joinHostPort, splitHostPort } from './socket-address.ts';
 
 /** How long a caller waits for a lookup before falling back to cached addresses. */
 const CACHE_FALLBACK_MS = 200;
@@ -28,10 +29,19 @@ interface SharedLookup {
   readonly result: Deferred<LookupAddress[]>;
   /** A queued lookup is skipped if all of these signals have aborted before its turn. */
   readonly signals: Set<AbortSignal>;
+  /** The system's error, if the lookup failed. The result may still be the cached addresses. */
+  error?: Error;
 }
 
 function isWanted({ signals }: SharedLookup): boolean {
   return [...signals].some(({ aborted }) => !aborted);
+}
+
+/** Returns the standard spelling of an IP address. */
+function normalizeIP(ip: string): string {
+  return isIP(ip) === 6 && !ip.includes('%')
+    ? new SocketAddress({ address: ip, family: 'ipv6' }).address
+    : ip;
 }
 
 /**
@@ -107,22 +117,19 @@ export class HostLookup {
    * @param refreshSignal keeps the queued lookup of a cached name alive after `signal` aborts,
    *   because the cached address may be stale
    */
-  async find(name: string, signal: AbortSignal, refreshSignal = signal): Promise<LookupAddress[]> {
-    signal.throwIfAborted();
-    const lookup = this.#request(name, this.#dials, signal);
-    const outcome = newDeferred<LookupAddress[]>();
-    lookup.result.promise.then(outcome.resolve, outcome.reject);
-    // The lookup continues after this timer fires, refreshing the cache for later callers.
-    const cached = this.#cache.get(name);
-    if (cached !== undefined) lookup.signals.add(refreshSignal);
-    const timer = cached && this.#clock.setTimer(CACHE_FALLBACK_MS, () => outcome.resolve(cached));
-    const stopWaiting = onAbort(signal, () => {
-      outcome.reject(new RaftError('ERR_DIAL', `lookup ${name}: operation was canceled`));
-    });
-    return await outcome.promise.finally(() => {
-      stopWaiting();
-      timer?.cancel();
-    });
+  find(name: string, signal: AbortSignal, refreshSignal = signal): Promise<LookupAddress[]> {
+    return this.#find(name, { signal, isFresh: false }, refreshSignal);
+  }
+
+  /** Resolves `host:port` to each distinct `ip:port`. Rejects as {@link HostLookup.find} does. */
+  async findAll(address: string, options: ResolveOptions, refreshSignal: AbortSignal) {
+    const { host, port } = splitHostPort(address);
+    if (isIP(host) !== 0) return [joinHostPort(normalizeIP(host), port)];
+    // As in a dial, an empty host means this machine.
+    const found = await this.#find(host || 'localhost', options, refreshSignal);
+    // The resolver drops the zone of a link-local address, without which it cannot be dialed.
+    const ips = found.map((one) => normalizeIP(one.address)).filter((ip) => !/^fe80:/.test(ip));
+    return Array.from(new Set(ips), (ip) => joinHostPort(ip, port));
   }
 
   /** Refreshes the cache for the hostname in `address`, unless `signal` is aborted first. */
@@ -130,6 +137,26 @@ export class HostLookup {
     const { host } = splitHostPort(address);
     if (isIP(host) !== 0 || poolThreads() < MIN_SPARE_POOL_THREADS) return;
     await this.#request(host, this.#prefetches, signal).result.promise.catch(() => {});
+  }
+
+  async #find(name: string, { signal, isFresh }: ResolveOptions, refreshSignal: AbortSignal) {
+    signal.throwIfAborted();
+    const lookup = this.#request(name, this.#dials, signal);
+    const outcome = newDeferred<LookupAddress[]>();
+    lookup.result.promise.then(outcome.resolve, outcome.reject);
+    // The lookup continues after this timer fires, refreshing the cache for later callers.
+    const cached = isFresh ? undefined : this.#cache.get(name);
+    if (cached !== undefined) lookup.signals.add(refreshSignal);
+    const timer = cached && this.#clock.setTimer(CACHE_FALLBACK_MS, () => outcome.resolve(cached));
+    const stopWaiting = onAbort(signal, () => {
+      outcome.reject(new RaftError('ERR_DIAL', `lookup ${name}: operation was canceled`));
+    });
+    const found = await outcome.promise.finally(() => {
+      stopWaiting();
+      timer?.cancel();
+    });
+    if (isFresh && lookup.error !== undefined) throw lookup.error;
+    return found;
   }
 
   /** Joins the lookup of `name`, or adds one to `queue`. A dial takes over a queued prefetch. */
@@ -173,12 +200,13 @@ export class HostLookup {
       setBounded(this.#cache, name, found, MAX_CACHED_NAMES);
       result.resolve(found);
     } catch (error) {
+      lookup.error = asError(error);
       // A deleted name's address may pass to an empty server, which would follow our leader.
       const mayBeDeleted = this.#cache.has(name) && hasCode(error, 'ENOTFOUND');
       if (mayBeDeleted && isWanted(lookup) && (await this.#isDeletedEverywhere(name)))
         this.#cache.delete(name);
       const cached = this.#cache.get(name);
-      if (cached === undefined) result.reject(asError(error));
+      if (cached === undefined) result.reject(lookup.error);
       else result.resolve(cached);
     }
     this.#lookups.delete(name);

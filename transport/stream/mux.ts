@@ -78,6 +78,7 @@ export class Mux {
       dial: (address, timeout, signal) => this.#dial(header, address, timeout, signal),
       assertDialable: port.assertDialable?.bind(port),
       prefetchDNS: port.prefetchDNS?.bind(port),
+      resolveAll: port.resolveAll?.bind(port),
       ...(supportsLogger(port) && { useLogger: (logger: Logger) => port.useLogger(logger) }),
     };
   }

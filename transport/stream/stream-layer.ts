@@ -3,6 +3,7 @@ import { isUnshared, MIN_FREED_BYTES } from '../../internal/free-bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError, hasCause } from '../../raft/errors.ts';
+import type { ResolvedAddress, ResolveOptions } from '../../raft/ports/transport.ts';
 
 /**
  * Receives events from a {@link StreamConnection}. If a method throws, the built-in connections
@@ -111,6 +112,10 @@ export interface StreamLayer {
   /** @internal Caches the DNS result for `address`, so that a later dial need not wait for DNS. */
   readonly prefetchDNS?:
     | ((address: ServerAddress, signal: AbortSignal) => Promise<void>)
+    | undefined;
+  /** @internal Returns every address that `dial` could reach for `address`. */
+  readonly resolveAll?:
+    | ((address: ServerAddress, options: ResolveOptions) => Promise<ResolvedAddress[]>)
     | undefined;
 }
 

@@ -2,6 +2,7 @@ import net from 'node:net';
 import type { LineOutput } from '../../internal/log/log-output.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
+import type { ResolvedAddress, ResolveOptions } from '../../raft/ports/transport.ts';
 import { toLoggerOption } from '../loggers.ts';
 import type { NetworkTransport } from '../network/network-transport.ts';
 import type { NetworkTransportConfig } from '../network/network-transport-config.ts';
@@ -94,6 +95,12 @@ export class TCPStreamLayer implements StreamLayer {
   /** @internal */
   prefetchDNS(address: ServerAddress, signal: AbortSignal): Promise<void> {
     return this.#resolver.prefetch(address, signal);
+  }
+
+  /** @internal */
+  async resolveAll(name: ServerAddress, options: ResolveOptions): Promise<ResolvedAddress[]> {
+    const all = await this.#resolver.findAll(name, options, this.#closing.signal);
+    return all.map((address) => ({ address, target: address }));
   }
 }
 

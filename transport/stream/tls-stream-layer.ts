@@ -14,6 +14,7 @@ import { systemClock, type TimerHandle } from '../../internal/time/clock.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
+import type { ResolvedAddress, ResolveOptions } from '../../raft/ports/transport.ts';
 import { newNetLogger } from '../loggers.ts';
 import type { NetworkTransport } from '../network/network-transport.ts';
 import type { NetworkTransportConfig } from '../network/network-transport-config.ts';
@@ -44,6 +45,8 @@ export type { PEM, TLSCredentials, TLSOptions } from './read-tls-options.ts';
 
 /** Maximum concurrent handshakes. See `HandshakeScheduler.add` for which one is evicted. */
 export const MAX_HANDSHAKES = 256;
+/** A target from `resolveAll`: an address, and the name that led to it. */
+const RESOLVED_TARGET = /^(\S+) \((\S+)\)$/;
 
 /** Returns an error describing a client certificate and why OpenSSL rejected it. */
 function verificationError(socket: tls.TLSSocket): Error {
@@ -195,7 +198,8 @@ export class TLSStreamLayer implements StreamLayer {
     signal?: AbortSignal,
   ): Promise<StreamConnection> {
     this.#dropExpiredAnchors();
-    const name = this.#options.serverName ?? splitHostPort(address).host;
+    const [, socketAddress = address, host] = RESOLVED_TARGET.exec(address) ?? [];
+    const name = this.#options.serverName ?? host ?? splitHostPort(address).host;
     const settings = {
       ...(net.isIP(name) === 0 ? { servername: name } : {}),
       checkServerIdentity: (_host: string, certificate: tls.PeerCertificate) =>
@@ -207,7 +211,7 @@ export class TLSStreamLayer implements StreamLayer {
     };
     const timeoutMs = timeout > 0 ? timeout : this.#options.handshakeTimeout;
     const dialOptions = {
-      address,
+      address: socketAddress,
       event: 'secureConnect',
       timeoutMs,
       signal,
@@ -216,7 +220,7 @@ export class TLSStreamLayer implements StreamLayer {
     } as const;
     return openSocket((options) => {
       const socket = connect({ ...options, ...settings });
-      this.#reconnector.track(socket, `to ${address}`);
+      this.#reconnector.track(socket, `to ${socketAddress}`);
       return socket;
     }, dialOptions);
   }
@@ -229,6 +233,14 @@ export class TLSStreamLayer implements StreamLayer {
   /** @internal */
   prefetchDNS(address: ServerAddress, signal: AbortSignal): Promise<void> {
     return hostLookup.prefetch(address, signal);
+  }
+
+  /** @internal */
+  async resolveAll(name: ServerAddress, options: ResolveOptions): Promise<ResolvedAddress[]> {
+    const { host } = splitHostPort(name);
+    const suffix = net.isIP(host) === 0 ? ` (${host})` : '';
+    const all = await hostLookup.findAll(name, options, this.#closing.signal);
+    return all.map((address) => ({ address, target: address + suffix }));
   }
 
   /**
