@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
 import { SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
+import type { LogStore, StableStore } from '../../index.ts';
+import { utf8 } from '../../internal/bytes.ts';
 
 const REFUSED = { code: 'ERR_CANT_BOOTSTRAP' };
 
@@ -42,4 +44,16 @@ it.each([1, 2, 3, 4, 5])('creates one cluster if all call it at once (seed %i)',
   await sim.until(() => codes.length === 3);
   expect(codes.sort()).toEqual([REFUSED.code, REFUSED.code, undefined]);
   expect(servers.filter(({ raft }) => raft.lastIndex() > 0)).toHaveLength(1);
+});
+
+it.each([
+  [1, 'an interrupted init', undefined],
+  [2, 'a leader', REFUSED.code],
+])('judges a seed without entries by its term, %i, from %s', async (term, _, code) => {
+  const sim = new SimulatedCluster();
+  const [a, b] = [await sim.start('a'), await sim.start('b')];
+  const store = b.raft.access.dependencies.logs as LogStore & StableStore;
+  await sim.call(b, async () => store.setUint64(utf8('CurrentTerm'), term));
+  expect((await sim.restart(b)).raft.currentTerm()).toBe(term);
+  expect((await sim.call(a, () => a.cluster.init([b.address]).error()))?.code).toBe(code);
 });

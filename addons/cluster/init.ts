@@ -1,35 +1,112 @@
 /** Creates a cluster, unless one may exist already. */
 
-import type { Future, ServerAddress, Timeout } from '../../index.ts';
+import type { Future, LeaderInfo, ServerAddress, Timeout } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isError } from '../../internal/type-guards.ts';
 import { hasCode, wrapError } from '../../raft/internal.ts';
-import { identify } from './call-once.ts';
+import { identify, UnsupportedServerError } from './call-once.ts';
 import { keepTrying } from './keep-trying.ts';
 import type { LocalServer } from './local-server.ts';
-import { readSeeds, type Seeds } from './seeds.ts';
+import type { Identity } from './requests.ts';
+import { MAX_ADDRESSES, readSeedNames, resolve, type Seeds } from './seeds.ts';
 
 function refusal(text: string): RaftError {
   return new RaftError('ERR_CANT_BOOTSTRAP', `${text}. Call join() instead`);
 }
 
-/** Throws unless a server confirms that it is empty. A server that is down may have data. */
-async function assertEmpty(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {
+function isSelf(local: LocalServer, { id, address }: Identity): boolean {
+  return id === local.id && address === local.address;
+}
+
+function unconfirmed(seed: ServerAddress, cause: unknown): Error {
+  return wrapError('ERR_PEER_UNREACHABLE', `cannot confirm that ${seed} is empty`, cause);
+}
+
+/** Waits for all, and throws the first error, preferring one that shows that a cluster exists. */
+async function allOf<T>(pending: Promise<T>[]): Promise<T[]> {
+  const results = await Promise.allSettled(pending);
+  const errors = results.flatMap((result) => (result.status === 'rejected' ? result.reason : []));
+  const error = errors.find((one) => hasCode(one, 'ERR_CANT_BOOTSTRAP')) ?? errors[0];
+  if (error !== undefined) throw error;
+  return Promise.all(pending);
+}
+
+/** Throws unless a server confirms that it is empty. Returns the error if none was reached. */
+async function askIfEmpty(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {
   const peer = await identify(local, seed, signal).catch((error: unknown) => {
-    throw wrapError('ERR_PEER_UNREACHABLE', `cannot confirm that ${seed} is empty`, error);
+    if (error instanceof UnsupportedServerError) throw unconfirmed(seed, error);
+    return unconfirmed(seed, error);
   });
-  if (peer.id === local.id && peer.address === local.address) return;
-  // A server has a term as soon as any leader has contacted it.
-  if (peer.lastIndex > 0 || peer.term > 0) throw refusal(`${seed} already belongs to a cluster`);
-  if (!peer.isInitializing) return;
+  if (isError(peer) || isSelf(local, peer)) return peer;
+  // A server has its leader's term, which is at least 2. An interrupted bootstrap leaves term 1.
+  if (peer.lastIndex > 0 || peer.term > 1) throw refusal(`${seed} already belongs to a cluster`);
+  if (!peer.isInitializing) return peer;
   const text = `${seed} is creating a cluster at the same time`;
   // One of the two gives up, and the other tries again.
   throw peer.address < local.address ? refusal(text) : new RaftError('ERR_BOOTSTRAP', text);
 }
 
+/** What one of a seed's addresses answered. */
+interface Answer {
+  readonly address: ServerAddress;
+  readonly peer: Identity | Error;
+}
+
+/**
+ * Throws if a server is down, because it may have data. A server can have an IPv4 and an IPv6
+ * address and listen on one, so it is enough if the larger family has answered.
+ */
+function assertAllAnswered(answers: readonly Answer[]): void {
+  const failure = answers.map(({ peer }) => peer).find(isError);
+  if (failure === undefined) return;
+  for (const isIPv6 of [false, true]) {
+    const family = answers.filter(({ address }) => address.startsWith('[') === isIPv6);
+    if (2 * family.length >= answers.length && !family.some(({ peer }) => isError(peer))) return;
+  }
+  throw failure;
+}
+
+function cannotTell(seed: ServerAddress, problem: string): RaftError {
+  const text = `cannot tell whether every server behind ${seed} is empty: it ${problem}`;
+  return new RaftError('ERR_INVALID_ADDRESS', `${text}. List the addresses that they advertise`);
+}
+
+/** Throws unless every server that a seed stands for confirms that it is empty. */
+async function assertEmpty(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {
+  const first = await askIfEmpty(local, seed, signal);
+  if (!isError(first) && first.address === seed) return;
+  // Never trust cached addresses: they may lack the servers that have the data.
+  const lookUp = (peer: LeaderInfo) =>
+    resolve(local, peer, { isFresh: true, signal }).catch((error: unknown) => {
+      throw isError(first) ? first : unconfirmed(seed, error);
+    });
+  const all = await lookUp({ id: '', address: seed });
+  if (all.length > MAX_ADDRESSES) throw cannotTell(seed, `has ${all.length} addresses`);
+  const answers: Answer[] = await allOf(
+    all.map(async ({ address, target }) => ({
+      address,
+      peer: all.length === 1 ? first : await askIfEmpty(local, target, signal),
+    })),
+  );
+  assertAllAnswered(answers);
+  // A load balancer picks one of its servers, whose own address is not the one that was dialed.
+  const peers = answers.flatMap(({ peer }) => (isError(peer) ? [] : peer));
+  const others = peers.filter((peer) => !isSelf(local, peer));
+  // If the others show that the name lists servers, skip this one: its own name may mean loopback.
+  const assertDirect = async (peer: Identity) => {
+    const own = new Set((await lookUp(peer)).map(({ address }) => address));
+    const isThere = (one: Answer) => !isError(one.peer) && one.peer.id === peer.id;
+    if (answers.some((one) => own.has(one.address) && isThere(one))) return;
+    throw cannotTell(seed, `leads to ${peer.id} at ${peer.address}, as a load balancer would`);
+  };
+  if (peers.length === 0) throw unconfirmed(seed, new Error('it has no usable address'));
+  await allOf((others.length > 0 ? others : peers).map(assertDirect));
+}
+
 /** See `ClusterMember.init`. */
 export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future<void> {
   const { raft, id, address } = local;
-  const seeds = readSeeds(local, given);
+  const seeds = readSeedNames(local, given);
   return keepTrying(local, {
     timeout,
     failure: 'no cluster was created',
@@ -40,13 +117,7 @@ export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future
       // Each server raises its flag before it asks, so at least one of two sees the other's.
       local.initializing += 1;
       try {
-        const others = await seeds();
-        const checks = await Promise.allSettled(
-          others.map((one) => assertEmpty(local, one, ended)),
-        );
-        const errors = checks.flatMap((check) => (check.status === 'rejected' ? check.reason : []));
-        const error = errors.find((one) => hasCode(one, 'ERR_CANT_BOOTSTRAP')) ?? errors[0];
-        if (error !== undefined) throw error;
+        await allOf((await seeds(ended)).map((seed) => assertEmpty(local, seed, ended)));
         ended.throwIfAborted();
         await raft.bootstrapCluster({ servers: [{ id, address }] });
       } finally {
