@@ -3,15 +3,23 @@
 import type { Future, LeaderInfo, ServerAddress, Timeout } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { isError } from '../../internal/type-guards.ts';
+import { resolvesWithin } from '../../internal/time/wait.ts';
 import { hasCode, wrapError } from '../../raft/internal.ts';
+import { INIT, INIT_TIMEOUT_MS } from '../admin/requests/init.ts';
+import { createHandler } from '../admin/requests/request.ts';
 import { identify, UnsupportedServerError } from './call-once.ts';
+import type { JoinOptions } from './join.ts';
 import { keepTrying } from './keep-trying.ts';
 import type { LocalServer } from './local-server.ts';
-import type { Identity } from './requests.ts';
+import { type Identity, LEADER_TIMEOUT_MS } from './requests.ts';
 import { MAX_ADDRESSES, readSeedNames, resolve, type Seeds } from './seeds.ts';
 
 function refusal(text: string): RaftError {
-  return new RaftError('ERR_CANT_BOOTSTRAP', `${text}. Call join() instead`);
+  return new RaftError('ERR_CANT_BOOTSTRAP', `${text}. Join that cluster instead`);
+}
+
+function assertNoEntries({ raft }: LocalServer): void {
+  if (raft.lastIndex() > 0) throw refusal('this server already belongs to a cluster');
 }
 
 function isSelf(local: LocalServer, { id, address }: Identity): boolean {
@@ -113,7 +121,7 @@ export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future
     waiting: 'waiting to create the cluster',
     finalCodes: ['ERR_CANT_BOOTSTRAP', 'ERR_INVALID_CONFIGURATION'],
     async attempt(ended) {
-      if (raft.lastIndex() > 0) throw refusal('this server already belongs to a cluster');
+      assertNoEntries(local);
       // Each server raises its flag before it asks, so at least one of two sees the other's.
       local.initializing += 1;
       try {
@@ -125,4 +133,30 @@ export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future
       }
     },
   });
+}
+
+/** Serves `quorate init`, with the seeds of the oldest `join` that still waits and wants a vote. */
+export function serveInit(local: LocalServer) {
+  const joins = new Map<Future<void>, Seeds>();
+  return {
+    /** Records a call of `join`, and returns its future. */
+    track(joining: Future<void>, seeds: Seeds, { nonvoter }: JoinOptions): Future<void> {
+      if (nonvoter !== true) joins.set(joining, typeof seeds === 'function' ? seeds : [...seeds]);
+      void joining.error().then(() => joins.delete(joining));
+      return joining;
+    },
+    handler: createHandler(INIT, async (_, caller) => {
+      local.logger.info({ caller: caller.name }, 'admin request: create the cluster');
+      assertNoEntries(local);
+      const [joining, seeds] = joins.entries().next().value ?? [];
+      if (joining === undefined || seeds === undefined) {
+        const text = `${local.id} is not waiting in join() as a voter, so it has no seeds to check`;
+        throw new RaftError('ERR_SERVER_NOT_READY', text);
+      }
+      await init(local, seeds, INIT_TIMEOUT_MS);
+      // The operator's next command expects a leader. The join ends once this server leads.
+      await resolvesWithin(local.clock, LEADER_TIMEOUT_MS, joining.error());
+      return null;
+    }),
+  };
 }
