@@ -2,8 +2,8 @@
 
 import type { Future, LeaderInfo, ServerAddress, Timeout } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { isError } from '../../internal/type-guards.ts';
 import { resolvesWithin } from '../../internal/time/wait.ts';
+import { isError } from '../../internal/type-guards.ts';
 import { hasCode, wrapError } from '../../raft/internal.ts';
 import { INIT, INIT_TIMEOUT_MS } from '../admin/requests/init.ts';
 import { createHandler } from '../admin/requests/request.ts';
@@ -15,7 +15,7 @@ import { type Identity, LEADER_TIMEOUT_MS } from './requests.ts';
 import { MAX_ADDRESSES, readSeedNames, resolve, type Seeds } from './seeds.ts';
 
 function refusal(text: string): RaftError {
-  return new RaftError('ERR_CANT_BOOTSTRAP', `${text}. Join that cluster instead`);
+  return new RaftError('ERR_CANT_BOOTSTRAP', `${text}. Skip init: join() does the rest`);
 }
 
 function assertNoEntries({ raft }: LocalServer): void {
