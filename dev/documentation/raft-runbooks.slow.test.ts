@@ -75,8 +75,8 @@ it('replaces a lost disk while a former member is running', async () => {
   await expectRepaired(nodes, operator);
 });
 
-it('replaces a lost disk after the node has restarted and appears as WRONG ID', async () => {
-  const nodes = await RunbookNodes.withFormerMember();
+/** Restarts `c` empty under a new ID, and returns the status once it has received a snapshot. */
+async function restartAsWrongID(nodes: RunbookNodes): Promise<string> {
   const oldID = nodes.node('c').id;
   await nodes.loseDisk('c');
   await nodes.write('during the outage');
@@ -90,6 +90,25 @@ it('replaces a lost disk after the node has restarted and appears as WRONG ID', 
   const { out } = await quorate(['status', nodes.addresses.a]);
   expect(out).toMatch(new RegExp(`^${oldID} .* WRONG ID`, 'm'));
   expect(out).toContain(`${nodes.node('c').id} responds at ${nodes.addresses.c}`);
+  return out;
+}
+
+it('replaces a lost disk while the node keeps running as WRONG ID', async () => {
+  const nodes = await RunbookNodes.withFormerMember();
+  const status = await restartAsWrongID(nodes);
+
+  const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'A disk is lost');
+  await operator.removeOldID('c');
+  operator.skip('reset');
+  operator.skip('status');
+  operator.note('NEW-ID', readFrom(status, /\S+(?= responds at )/));
+  await operator.run('members add', '--yes');
+  await expectRepaired(nodes, operator);
+});
+
+it('replaces a lost disk by resetting a node that appears as WRONG ID', async () => {
+  const nodes = await RunbookNodes.withFormerMember();
+  await restartAsWrongID(nodes);
 
   const operator = new RunbookOperator(nodes, DISASTER_RECOVERY, 'A disk is lost');
   await nodes.stop('c');
