@@ -71,7 +71,7 @@ describe('a published run', () => {
 
   it('compares each store only with its counterpart', () => {
     expect(unwrap(formatReadmeSummary(runWith('read/1', [40, 50, 60])))).toMatch(
-      /BoltDB.* no workload except.* raft-wal.* a single reader .*\(2×\)\.[^×]*$/,
+      /BoltDB.* only on the other operations.* raft-wal.* a single reader .*\(2×\)\.[^×]*$/,
     );
     const slowLMDB = runWith('service/lmdb', [200, 200, 200]);
     expect(unwrap(formatReadmeSummary(slowLMDB))).toMatch(/\(2×\).* raft-wal[^×]*$/);

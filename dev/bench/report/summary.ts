@@ -137,7 +137,7 @@ function formatPair(
   const unclear = list(PUBLISHED_ROWS, isUnclearLoss);
   const sentences = [
     `quorate wins on ${wins || 'no headline workload'}.`,
-    `Go wins on ${losses || 'no workload except other operations, below'}.`,
+    losses ? `Go wins on ${losses}.` : 'Go wins only on the other operations listed below.',
   ];
   if (unclear) sentences.push(`Go has the better median, with overlapping rounds, on ${unclear}.`);
   return `- **${title}:** ${sentences.join(' ')}`;
