@@ -139,6 +139,7 @@ export class LeaderLoop {
       known: knownServers(),
       stats,
       outagesMs: this.heartbeatFailures.durationsMs(),
+      emptiedVoters: raft.status().emptiedVoters,
       previous,
       elapsedMs: computedMs - (this.#view?.computedMs ?? computedMs),
     });

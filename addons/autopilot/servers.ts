@@ -42,7 +42,10 @@ export interface ServerStats extends Pick<NodeStatus, 'lastTerm' | 'lastIndex'> 
  * @experimental
  */
 export interface ServerHealth {
-  /** True if the server is alive and within `lastContactThreshold` and `maxTrailingLogs`. */
+  /**
+   * True if the server is alive and within `lastContactThreshold` and `maxTrailingLogs`. A voter
+   * that has lost its data must also have been readmitted.
+   */
   readonly healthy: boolean;
   /** Milliseconds since `healthy` last changed. Go: `StableSince`, a timestamp. */
   readonly stableFor: number;

@@ -20,6 +20,7 @@ function stateWith(changes: Partial<StateInputs>): AutopilotState {
     known: new Map(['b', 'c'].map((id) => [id, alive(id)])),
     stats: new Map(['b', 'c'].map((id) => [id, good])),
     outagesMs: new Map(),
+    emptiedVoters: [],
     previous: null,
     elapsedMs: 0,
     ...changes,

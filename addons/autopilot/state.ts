@@ -22,6 +22,8 @@ export interface StateInputs {
   readonly stats: ReadonlyMap<ServerID, ServerStats>;
   /** How long each server's heartbeats have been failing. An absent entry means 0. */
   readonly outagesMs: ReadonlyMap<ServerID, number>;
+  /** The voters that count toward no quorum until the leader has readmitted them. */
+  readonly emptiedVoters: readonly ServerID[];
   readonly previous: AutopilotState | null;
   /** Milliseconds since `previous`. */
   readonly elapsedMs: number;
@@ -55,10 +57,8 @@ function nextServer(inputs: StateInputs, { id, address, suffrage }: Server): Ser
     stats: isLeader ? { lastContact: 0, ...endOf(leader) } : nextStats(inputs, id, before),
     sinceLastContact: outagesMs.get(id) ?? 0,
   } as const;
-  return {
-    ...next,
-    health: nextHealth(isHealthy(next, leader, config), before?.health, elapsedMs),
-  };
+  const healthy = isHealthy(next, leader, config) && !inputs.emptiedVoters.includes(id);
+  return { ...next, health: nextHealth(healthy, before?.health, elapsedMs) };
 }
 
 function endOf({ lastTerm, lastIndex }: LeaderLogEnd): LeaderLogEnd {
