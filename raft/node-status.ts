@@ -65,6 +65,12 @@ export interface NodeStatus {
    */
   readonly hasData: boolean;
   /**
+   * True if the server started empty, or with only a bootstrap entry, and has not caught up with a
+   * leader since. For a voter that has lost its data, it stays true until the voter counts again,
+   * even while the voter does not know of its loss.
+   */
+  readonly isNew: boolean;
+  /**
    * The voters that have lost their data and do not count toward a quorum until a leader has
    * readmitted them. A leader or candidate reports any such voter, and a follower only itself.
    */

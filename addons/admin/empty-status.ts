@@ -18,6 +18,7 @@ export const EMPTY_NODE_STATUS: NodeStatus = {
   commitIndex: 0,
   fsmIndex: 0,
   hasData: false,
+  isNew: false,
   emptiedVoters: [],
   members: [],
   configurationIndex: 0,

@@ -35,6 +35,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     commitIndex: published.commitIndex,
     fsmIndex: fsm.fsmIndex,
     hasData: published.lastIndex >= (node.admitted?.index || 1),
+    isNew: published.isNew,
     emptiedVoters: emptiedVotersOf(node),
     members: node.configurations.latest.clone().servers,
     configurationIndex: node.configurations.latestIndex,

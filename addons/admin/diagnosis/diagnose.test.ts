@@ -308,6 +308,22 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     { all: RAFT_NODE, c: { emptiedVoters: ['b'] } },
     'HEALTHY',
   ],
+  'a voter that has bootstrapped again, before its leader has noticed': [
+    { all: RAFT_NODE, c: { isNew: true, lastIndex: 1, lastTerm: 1 } },
+    'AT RISK server-catching-up:c',
+  ],
+  'such a voter without the admin API': [
+    { all: RAFT_NODE, c: { ...GO, lastIndex: 1, isNew: true } },
+    'AT RISK server-catching-up:c',
+  ],
+  'a voter that started empty under a Go leader, until it has caught up': [
+    { all: RAFT_NODE, a: GO, c: { isNew: true } },
+    'AT RISK server-catching-up:c',
+  ],
+  'a first election': [
+    { all: { ...RAFT_NODE, ...LEADERLESS, isNew: true }, a: LEADERLESS },
+    'DOWN no-leader:',
+  ],
   'two lost disks': [
     { a: LEADERLESS, b: NO_DATA, c: CONNECTION_REFUSED },
     'DOWN server-empty:b server-down:c quorum-lost:',
@@ -398,6 +414,40 @@ it('advises recovery last, choosing the survivor by latest term rather than long
   );
   expect(advice).toContain('#recovering-from-quorum-loss');
   expect(advice).not.toContain('members remove');
+});
+
+it.each([
+  [LAST, 'a'],
+  [LAST + 1, 'b'],
+])('chooses an emptied survivor only if its log is newer (%d)', (lastIndex, survivor) => {
+  const a = { ...LEADERLESS, emptiedVoters: ['b'] };
+  const changes = { all: { ...RAFT_NODE, ...LEADERLESS }, a, c: CONNECTION_REFUSED };
+  expect(adviceOf({ ...changes, b: { isNew: true, lastIndex } })).toContain(
+    `recover from ${survivor},`,
+  );
+});
+
+it('does not wait for a nonvoter that started empty', () => {
+  const members = [...MEMBERS, { id: 'd', address: 'd:1', suffrage: ServerSuffrage.Nonvoter }];
+  const diagnosis = diagnoseCluster(clusterFixture({ d: { isNew: true } }, members));
+  expect(diagnosis).toMatchObject({ health: 'HEALTHY', failureTolerance: 1, notes: [] });
+});
+
+it('questions the port only if no server has ever responded', () => {
+  const dead = clusterFixture({
+    a: CONNECTION_REFUSED,
+    b: CONNECTION_REFUSED,
+    c: CONNECTION_REFUSED,
+  });
+  const advice = (servers: typeof dead.servers) =>
+    diagnoseCluster({ ...dead, servers })
+      .findings.flatMap((one) => one.advice.map(adviceText))
+      .join('\n');
+  expect(advice(dead.servers)).toContain('start a again with its data');
+  expect(advice(dead.servers)).not.toContain('Raft port');
+  expect(advice(dead.servers.slice(0, 1).map((one) => ({ ...one, id: '' })))).toContain(
+    'Raft port',
+  );
 });
 
 it('sorts the servers by ID', () => {

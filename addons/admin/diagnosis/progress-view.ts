@@ -7,6 +7,7 @@ import {
   type ServerView,
 } from './cluster-view.ts';
 import { type HealthCheck, PROGRESS_WINDOW_MS } from './health-check.ts';
+import { isNewIn } from './status-responses.ts';
 import { toleranceOf } from './summary.ts';
 
 /** Lag threshold under write load if the leader reports no trend. Less may be just a burst. */
@@ -91,6 +92,11 @@ type HealthChecks = ReadonlyMap<ServerID, HealthCheck>;
 const hasRecentCommits = (healthChecks: HealthChecks): boolean =>
   [...healthChecks.values()].some(({ isCommitting }) => isCommitting);
 
+/** True for a voter that started empty. Its leader may not have noticed yet that it lost its data. */
+export function isNewVoter({ isVoter, isWorking, response }: ServerView): boolean {
+  return isVoter && isWorking && isNewIn(response);
+}
+
 function paceOf(
   cluster: ClusterView,
   healthChecks: HealthChecks,
@@ -99,17 +105,18 @@ function paceOf(
   const { leader } = cluster;
   if (leader === null || leader === server) return 'up-to-date';
   if (server.hasDiverged) return 'behind';
+  const withoutLag = isNewVoter(server) ? 'catching-up' : 'up-to-date';
   const leaderReport = healthChecks.get(leader.id)?.lagging;
   if (leaderReport) {
     const lagging = leaderReport.find(({ id }) => id === server.id);
-    if (lagging === undefined) return 'up-to-date';
+    if (lagging === undefined) return withoutLag;
     return lagging.isCatchingUp ? 'catching-up' : 'behind';
   }
   const committed = commitIndexOf(cluster);
   const missingEntries = committed - (lastIndexOf(server) ?? committed);
   return missingEntries >= (hasRecentCommits(healthChecks) ? BEHIND_ENTRIES : 1)
     ? 'behind'
-    : 'up-to-date';
+    : withoutLag;
 }
 
 function checkServing(

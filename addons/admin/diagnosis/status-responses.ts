@@ -3,7 +3,10 @@ import type { AdminStatus } from '../admin-status.ts';
 import type { HealthCheck } from './health-check.ts';
 
 /** The fields that any Raft server reveals in an AppendEntries response. */
-export type RaftProbeResult = Pick<AdminStatus, 'id' | 'term' | 'lastIndex'>;
+export type RaftProbeResult = Pick<AdminStatus, 'id' | 'term' | 'lastIndex'> & {
+  /** Absent for a Go server. */
+  readonly isNew?: boolean | undefined;
+};
 
 /** The outcome of a status request. */
 export type StatusResponse =
@@ -42,6 +45,12 @@ export interface DiagnosisInput extends StatusResponses {
   readonly healthChecks: ReadonlyMap<ServerID, HealthCheck>;
   /** The voters that an observer saw last, for when no server reports a configuration. */
   readonly lastKnownVoters?: readonly ServerID[];
+}
+
+/** True if the responder started empty, and no leader has caught it up or readmitted it yet. */
+export function isNewIn(response: StatusResponse): boolean {
+  if (response.kind === 'status') return response.status.isNew;
+  return response.kind === 'raft' && response.isNew === true;
 }
 
 /** True if a server is known to belong to another cluster. */

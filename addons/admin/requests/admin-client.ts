@@ -155,11 +155,8 @@ function sendProbe(connection: ClientConnection, timeoutMs: number): Promise<Raf
     connection.send(parts, timeoutMs, readAppendEntriesResponse, (response) => {
       if (response.error !== null) return reject(response.error);
       const { term, lastLog: lastIndex } = response.response;
-      resolve({
-        id: escapeName(utf8ToString(response.response.getRPCHeader().id)),
-        term,
-        lastIndex,
-      });
+      const { id, isNew } = response.response.getRPCHeader();
+      resolve({ id: escapeName(utf8ToString(id)), term, lastIndex, ...(isNew && { isNew }) });
     });
   });
 }

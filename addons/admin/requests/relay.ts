@@ -2,12 +2,14 @@ import type { ServerAddress, ServerID } from '../../../index.ts';
 import { fillYoungHeap } from '../../../internal/gc.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import {
+  assertBoolean,
   assertBytes,
   assertFiniteNumber,
   assertNonEmptyString,
   assertPositiveInteger,
   objectOf,
   oneOf,
+  optional,
   type Validator,
 } from '../../../internal/validators.ts';
 import type { RaftProbeResult } from '../diagnosis/status-responses.ts';
@@ -58,6 +60,7 @@ export const readRaftProbeResult: Validator<RaftProbeResult> = objectOf<RaftProb
   id: readID,
   term: assertFiniteNumber,
   lastIndex: assertFiniteNumber,
+  isNew: optional(assertBoolean),
 });
 
 /** A relayed request is received, encoded in a buffer of four times its size, and copied. */

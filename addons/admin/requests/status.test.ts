@@ -46,6 +46,16 @@ it('reads the status of a server that sends no certificate warning time', () => 
   expect(status).toMatchObject({ certificateExpiryMs: 5, certificateWarningMs: null });
 });
 
+it('reads the status of a server that reports neither its mark nor emptied voters', () => {
+  const { isNew: _, emptiedVoters: __, ...sent } = EMPTY_STATUS;
+  const read = (status: object) => decodeBody('status', encodeBody(status), STATUS.readResult);
+  expect(read(sent)).toMatchObject({ isNew: false, emptiedVoters: [] });
+  expect(read({ ...sent, isNew: true, fromALaterRelease: 1 })).toEqual({
+    ...EMPTY_STATUS,
+    isNew: true,
+  });
+});
+
 it('spells an emptied voter as it spells that member', () => {
   const member = { id: 'b\n', address: 'b:1', suffrage: 0 };
   const sent = { ...EMPTY_STATUS, members: [member], emptiedVoters: [member.id] };

@@ -70,6 +70,7 @@ const readStatus = objectOf<AdminStatus>(
     commitIndex: assertFiniteNumber,
     fsmIndex: assertFiniteNumber,
     hasData: assertBoolean,
+    isNew: assertBoolean,
     emptiedVoters: listOf(readID),
     members: listOf(readServer),
     configurationIndex: assertFiniteNumber,

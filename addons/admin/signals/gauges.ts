@@ -28,11 +28,12 @@ function failureTolerance({ status, progress, silenceMs }: Reading): number | nu
   const behind = (progress.lagging ?? []).flatMap(({ id, isCatchingUp }) =>
     isCatchingUp ? [] : id,
   );
+  const unable = [...behind, ...status.emptiedVoters];
   const failed = status.followers
     .filter(({ id }) => voters.includes(id))
     .filter(
       (one) =>
-        one.sinceLastContactMs >= silenceMs || one.matchIndex === 0 || behind.includes(one.id),
+        one.sinceLastContactMs >= silenceMs || one.matchIndex === 0 || unable.includes(one.id),
     );
   const working = voters.length - failed.length;
   return Math.max(toleranceOf({ voters: voters.length, working }), 0);

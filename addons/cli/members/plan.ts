@@ -1,6 +1,7 @@
 import { Configuration, ConfigurationChangeCommand, type Server } from '../../../index.ts';
 import { escapeName, QUORATE } from '../../../internal/text.ts';
 import { asError, nextConfiguration } from '../../../raft/internal.ts';
+import { waitAdvice } from '../../admin/diagnosis/advice.ts';
 import type { MemberChange } from '../../admin/requests/members.ts';
 import { RUNBOOKS } from '../../admin/runbooks.ts';
 import { refusal } from '../terminal/exit.ts';
@@ -59,11 +60,11 @@ function resolveID(members: readonly Server[], { id, address }: RequestedChange)
 
 /** Plans a change. Throws if it is invalid or would cause quorum loss. */
 export function planChange(view: View, given: RequestedChange): Plan {
-  const { leader, running } = view;
+  const { leader, running, catchingUp } = view;
   const requested = { ...given, id: resolveID(leader.members, given) };
   const { action, id, address = memberOf(leader.members, id).address } = requested;
   if (leader.isReplica) rejectReplicaSuffrageChange(requested);
-  if (action === 'promote' && !running.has(id)) {
+  if (action === 'promote' && !running.has(id) && !catchingUp.has(id)) {
     throw refusal(`${id} is not responding, so it would count as a failed voter`, `start ${id}`);
   }
   const after = membersAfter(view, { action, id, address });
@@ -72,8 +73,10 @@ export function planChange(view: View, given: RequestedChange): Plan {
   if (toleranceOf(after, willRun) < 0) {
     const voters = after.filter(isVoter);
     const down = voters.map((voter) => voter.id).filter((voter) => !willRun.has(voter));
-    const count = `${voters.length - down.length} of ${voters.length} voters would be running`;
-    const advice = `start or remove ${down.join(', ')} first`;
+    const count = `${voters.length - down.length} of ${voters.length} voters would be running with their data`;
+    const empty = down.find((voter) => catchingUp.has(voter));
+    const advice =
+      empty === undefined ? `start or remove ${down.join(', ')} first` : waitAdvice(empty);
     throw refusal(`writes would stop: only ${count}, which is not a quorum`, advice);
   }
   const plan = { action, id, address, view, after };
@@ -109,10 +112,11 @@ export function suffrageLabel(members: readonly Server[], id: string): string {
 /** Formats the membership and failure tolerance before and after the change. */
 export function formatPlan(plan: Plan): string[] {
   const { action, id, address, after } = plan;
-  const { leader, running } = plan.view;
+  const { leader, running, catchingUp } = plan.view;
   const stateOf = (name: string): string => {
     if (name === leader.id) return 'leader';
     if (running.has(name)) return 'running';
+    if (catchingUp.has(name)) return 'CATCHING UP';
     return leader.members.some((member) => member.id === name) ? 'UNAVAILABLE' : 'new';
   };
   const ids = new Set([...leader.members, ...after].map((member) => member.id));

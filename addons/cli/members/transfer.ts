@@ -1,5 +1,6 @@
 import { cliCommand } from '../../../internal/shell-command.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
+import { waitAdvice } from '../../admin/diagnosis/advice.ts';
 import { TRANSFER } from '../../admin/requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import type { Prompter } from './prompter.ts';
@@ -36,13 +37,15 @@ export async function transferLeadership(
 /** `quorate transfer`. */
 export async function transfer(session: Session, prompter: Prompter, given = ''): Promise<void> {
   const view = viewOf(await session.survey(), session.address);
-  const { leader, running, withoutAdmin } = view;
+  const { leader, running, catchingUp, withoutAdmin } = view;
   const id = given || pickSuccessor(view);
   if (id === leader.id) return prompter.print(`ok: ${id} is already the leader`);
   const others = leader.members.filter((member) => member.id !== leader.id);
   const wanted = id === '' ? others : [memberOf(leader.members, id)];
   const eligible = wanted.filter((member) => isVoter(member) && running.has(member.id));
   if (eligible.length === 0) {
+    const empty = wanted.find((member) => catchingUp.has(member.id))?.id;
+    if (empty !== undefined) throw refusal(`${empty} started without data`, waitAdvice(empty));
     const why = wanted.some(isVoter) ? 'is not responding' : 'is a nonvoter';
     const reason = id === '' ? 'no other voter is responding' : `${id} ${why}, so it cannot lead`;
     throw refusal(reason, cliCommand('status', session.address));

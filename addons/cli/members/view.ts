@@ -2,6 +2,7 @@ import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
 import { cliCommand } from '../../../internal/shell-command.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import {
+  isNewIn,
   type QueriedServer,
   type StatusResponses,
   statusesOf,
@@ -17,8 +18,10 @@ const ONLY_RAFT = 'is a Go server, or lacks serveAdmin()';
 /** The state of a cluster with a leader, as previewed before a change. */
 export interface View {
   readonly leader: AdminStatus;
-  /** Members that respond to the CLI or to the leader. */
+  /** Members that respond to the CLI or to the leader, except for those in `catchingUp`. */
   readonly running: ReadonlySet<ServerID>;
+  /** Voters that respond, but started empty and cannot be counted on yet. */
+  readonly catchingUp: ReadonlySet<ServerID>;
   /** Running members that report no status, and so could not serve admin requests as leader. */
   readonly withoutAdmin: ReadonlySet<ServerID>;
 }
@@ -93,9 +96,15 @@ export function viewOf(survey: StatusResponses, address: string): View {
     ({ failure, sinceLastContactMs }) => failure === null && sinceLastContactMs < RECENT_CONTACT_MS,
   );
   const running = new Set([leader, ...responding, ...recentlyContacted].map(({ id }) => id));
+  const marked = survey.servers.flatMap(({ id, response }) => (isNewIn(response) ? [id] : []));
+  const voters = leader.members.filter(isVoter).map(({ id }) => id);
+  const catchingUp = new Set(
+    [...leader.emptiedVoters, ...marked].filter((id) => voters.includes(id) && running.has(id)),
+  );
+  for (const id of catchingUp) running.delete(id);
   const withoutAdmin = new Set(running);
   for (const { id } of statusesOf(survey)) withoutAdmin.delete(id);
-  return { leader, running, withoutAdmin };
+  return { leader, running, catchingUp, withoutAdmin };
 }
 
 /** Returns the member with this ID. Throws if there is none. */
