@@ -4,11 +4,12 @@ import { printable } from '../../internal/text.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
 import type { AdminStatus } from '../admin/admin-status.ts';
 import { EMPTY_STATUS } from '../admin/empty-status.ts';
-import { findRecoveryBlocker, NoStatusError } from './recovery-checks.ts';
+import { findRecoveryBlocker, NoStatusError, type Survivor } from './recovery-checks.ts';
 
 const { servers: members } = voters('a', 'b', 'c', 'd', 'e');
 const LOG = { clusterID: 'old', lastIndex: 10, lastTerm: 3 };
 const WITH_DATA = { ...LOG, role: 'Follower', hasData: true, members };
+const BOOTSTRAPPED = { lastIndex: 1, lastTerm: 1 };
 
 it.each<[string, Record<string, Partial<AdminStatus>>, string | null]>([
   ['all members are unreachable', {}, null],
@@ -57,6 +58,32 @@ it.each([
     status: member.id === 'c' ? c : new Error(''),
   }));
   expect(findRecoveryBlocker({ id: 'a', ...LOG, members: older }, responses)).toMatch(reason);
+});
+
+it.each<[string, Partial<Survivor>, Partial<AdminStatus>, string | null]>([
+  ['b has bootstrapped again', { knownVoters: ['b'] }, { ...BOOTSTRAPPED, isNew: true }, null],
+  ['b does not report its mark', { knownVoters: ['b'] }, BOOTSTRAPPED, null],
+  ['b was never readmitted', { knownVoters: ['b'] }, { isNew: true }, null],
+  ['b was sent more entries', { knownVoters: ['b'] }, { isNew: true, lastIndex: 11 }, 'newer log'],
+  ['the survivor was never readmitted', { isNew: true }, { emptiedVoters: ['a'] }, null],
+  ['b is intact', { knownVoters: ['b'] }, {}, '2 of 2 voters'],
+  [
+    'b is a late initial voter',
+    { knownVoters: [] },
+    { ...BOOTSTRAPPED, isNew: true },
+    '2 of 2 voters',
+  ],
+  ['the survivor is a late initial voter', { isNew: true }, {}, '2 of 2 voters'],
+  ['the survivor has been readmitted', { isNew: false }, { emptiedVoters: ['a'] }, '2 of 2 voters'],
+])('counts only the voters that would count in an election if %s', (_, own, other, reason) => {
+  const two = members.slice(0, 2);
+  const b = { ...EMPTY_STATUS, ...WITH_DATA, id: 'b', members: two, ...other };
+  const responses = two.map((member) => ({
+    member,
+    status: member.id === 'b' ? b : new Error(''),
+  }));
+  const found = findRecoveryBlocker({ id: 'a', ...LOG, members: two, ...own }, responses);
+  expect(found).toEqual(reason && expect.stringContaining(reason));
 });
 
 it('counts a directory without a server ID toward the majority', () => {

@@ -13,6 +13,10 @@ export type Survivor = Pick<
 > & {
   /** The entries that it lacks because a snapshot is corrupt or missing. */
   readonly loss?: DataLoss | null;
+  /** See `NodeStatus.isNew`. */
+  readonly isNew?: boolean;
+  /** The other voters that it knows to have had data. */
+  readonly knownVoters?: readonly string[];
 };
 
 /** The peer accepted the connection but did not return a status. */
@@ -32,6 +36,12 @@ export function isSameCluster({ clusterID: own }: Survivor, { clusterID }: Admin
 
 function hasMember({ members }: Survivor, id: string): boolean {
   return members.some((member) => member.id === id);
+}
+
+/** True if the survivor would not count the vote of this member, which may not know of its loss. */
+function isEmptied({ knownVoters = [] }: Survivor, { id, isNew, lastIndex }: AdminStatus): boolean {
+  // Not every release reports `isNew`, but a known voter has had more than a bootstrap entry.
+  return knownVoters.includes(id) && (isNew || lastIndex <= 1);
 }
 
 /** Positive if the log of `one` is newer. */
@@ -95,13 +105,13 @@ export function findRecoveryBlocker(
   // The newest log determines the voters: it may have promoted one of the survivor's nonvoters.
   const [newest = survivor] = [survivor, ...running].sort((one, other) => compareLogs(other, one));
   const voters = newest.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
-  const canStart = !survivor.loss;
   const emptied = running.flatMap(({ emptiedVoters }) => emptiedVoters);
+  const isIntact = !survivor.loss && !(survivor.isNew && emptied.includes(survivor.id));
   const hasData = ({ id }: Server): boolean =>
-    (id === survivor.id && canStart) ||
-    (running.some((one) => one.id === id) && !emptied.includes(id));
+    (id === survivor.id && isIntact) ||
+    (running.some((one) => one.id === id && !isEmptied(survivor, one)) && !emptied.includes(id));
   // An imported directory has no server ID, so assume that it belongs to a voter.
-  const withData = voters.filter(hasData).length + (survivor.id === '' && canStart ? 1 : 0);
+  const withData = voters.filter(hasData).length + (survivor.id === '' && isIntact ? 1 : 0);
   const hasLeader = statuses.some(({ leader }) => leader !== '');
   if (withData > voters.length / 2 && !hasLeader) {
     return `${withData} of ${voters.length} voters have their data: ${rejoinAdvice(survivor, newest)}`;

@@ -2,7 +2,13 @@ import { dirname } from 'node:path';
 import { type LogStore, LogType, type StableStore } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { escapeName } from '../../internal/text.ts';
-import { IDENTITY, KEY_CURRENT_TERM, readRecord, readStoppedLog } from '../../raft/internal.ts';
+import {
+  IDENTITY,
+  KEY_CURRENT_TERM,
+  KNOWN_SERVERS,
+  readRecord,
+  readStoppedLog,
+} from '../../raft/internal.ts';
 import { parseSnapshotName } from '../../snapshot/internal.ts';
 import { newInmemStore } from '../../store/index.ts';
 import { openerOf, StoreReader } from '../../store/internal.ts';
@@ -92,6 +98,7 @@ export async function readSurvivor(
   const { good, bad } = await readSnapshots(snapshots);
   const [snapshot = null] = good;
   const { clusterID, serverID } = await readRecord(stable, IDENTITY);
+  const known = await readRecord(stable, KNOWN_SERVERS);
   const skipped = skippedAmong(bad, good[0]);
   const [, trans] = newInmemTransport('');
   const { lastIndex, latest, loss } = await readStoppedLog(
@@ -105,6 +112,8 @@ export async function readSurvivor(
     // IDs are compared with those in other servers' statuses, which are escaped.
     id: escapeName(serverID),
     loss,
+    isNew: known?.isNew ?? false,
+    knownVoters: known?.voters.map(escapeName) ?? [],
     hasSnapshot: snapshot !== null,
     clusterID: snapshot?.clusterID || clusterID,
     lastIndex: (last ?? snapshot)?.index ?? 0,
