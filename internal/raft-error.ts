@@ -129,6 +129,7 @@ export type RaftErrorCode =
   // Admin API
   | 'ERR_PERMISSION_DENIED'
   | 'ERR_UNAUTHENTICATED'
+  | 'ERR_UNKNOWN_REQUEST'
   // Replicas
   | 'ERR_EMPTY_VOTER'
   | 'ERR_ID_IN_USE'

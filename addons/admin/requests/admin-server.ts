@@ -109,7 +109,7 @@ export class AdminServer {
     if (handler === undefined) {
       const what = this.#target.status().isReplica ? 'an older release' : 'a newRaft() node';
       const text = `unknown request kind ${kind}: this server is ${what}`;
-      throw new RaftError('ERR_MALFORMED_MESSAGE', text);
+      throw new RaftError('ERR_UNKNOWN_REQUEST', text);
     }
     const { name, permission } = caller;
     const isAllowed =
