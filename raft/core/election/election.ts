@@ -18,7 +18,7 @@ import { becomeCandidate, becomeLeader } from '../role.ts';
 import type { Candidacy } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
 import { randomTimeoutMs } from '../timers.ts';
-import { candidateHeader } from '../validate/left-out.ts';
+import { recoveredHeader } from '../validate/left-out.ts';
 import { verifyOutcome } from '../validate/sender-identity.ts';
 
 /** Sets a new election timeout for a candidacy. */
@@ -90,7 +90,7 @@ export function otherVoters({ configurations, self, addresses }: NodeState): rea
 function preVoteRequest(node: NodeState): RequestPreVoteRequest {
   const last = lastEntryOf(node);
   return new RequestPreVoteRequest({
-    rpcHeader: candidateHeader(node),
+    rpcHeader: recoveredHeader(node),
     term: node.currentTerm + 1,
     lastLogIndex: last.index,
     lastLogTerm: last.term,
@@ -210,7 +210,7 @@ function startElection(node: NodeState, candidacy: Candidacy, now: Now, out: Eff
 
   const last = lastEntryOf(node);
   const request = new RequestVoteRequest({
-    rpcHeader: candidateHeader(node),
+    rpcHeader: recoveredHeader(node),
     term,
     candidate,
     lastLogIndex: last.index,

@@ -1,7 +1,8 @@
 import { AppendEntriesRequest, probeRequest } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
-import type { Leadership, Progress } from '../state-parts.ts';
+import type { Progress } from '../state-parts.ts';
+import { recoveredHeader } from '../validate/left-out.ts';
 
 /**
  * Sends a heartbeat (§5.2), or marks one as pending while another is in flight. Heartbeats do not
@@ -18,17 +19,19 @@ export function sendHeartbeat(node: NodeState, peer: Progress, out: Effects): vo
   peer.heartbeatPending = false;
   peer.leadership.round += 1;
   const isProbe = peer.joining === 'verifying' || peer.hold === 'unchecked';
-  const request = isProbe ? identityRequest(node, peer) : heartbeat(node, peer.leadership);
+  const request = isProbe ? identityRequest(node, peer) : heartbeat(node, peer);
   out.push({ kind: 'sendHeartbeat', peer, round: peer.leadership.round, request });
 }
 
-function heartbeat({ self }: NodeState, leadership: Leadership): AppendEntriesRequest {
+function heartbeat(node: NodeState, { leadership, isIntact }: Progress): AppendEntriesRequest {
+  const { self } = node;
   const { term, announcesRestore: restoring } = leadership;
+  const rpcHeader = isIntact ? self.header : recoveredHeader(node);
   const leader = self.encodePeer(self.id, self.address);
-  return new AppendEntriesRequest({ rpcHeader: self.header, term, leader, restoring });
+  return new AppendEntriesRequest({ rpcHeader, term, leader, restoring });
 }
 
 /** A leader probing its own address omits its ID; otherwise it would reject its own request. */
-function identityRequest({ self }: NodeState, { server }: Progress): AppendEntriesRequest {
-  return server.id === self.id ? probeRequest() : probeRequest(self.header);
+function identityRequest(node: NodeState, { server }: Progress): AppendEntriesRequest {
+  return server.id === node.self.id ? probeRequest() : probeRequest(recoveredHeader(node));
 }

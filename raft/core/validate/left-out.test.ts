@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { newNode, voters } from '../../../dev/fixtures/core.ts';
+import { newLeader, newNode, peerOf, singleEffect, stepPeerLoop, voters } from '../../../dev/fixtures/core.ts';
 import { RequestVoteRequest } from '../../ports/messages.ts';
-import { candidateHeader, leftOutError } from './left-out.ts';
+import { recoveredHeader, leftOutError } from './left-out.ts';
 
 it.each([
   [4, false],
@@ -11,6 +11,18 @@ it.each([
   const leftOut = { ids: ['c'], index: 5, isEnforced: true };
   const survivor = newNode({ servers: voters('a', 'b'), known: { leftOut } });
   const candidate = newNode({ id: 'c', known: { leftOut: { ids: [], index, isEnforced: true } } });
-  const request = new RequestVoteRequest({ rpcHeader: candidateHeader(candidate), term: 9 });
+  const request = new RequestVoteRequest({ rpcHeader: recoveredHeader(candidate), term: 9 });
   expect(leftOutError(survivor, 'c', request) === null).toBe(isHeard);
+});
+
+// Its snapshot and its entries can wait for a reply to these.
+it.each(['heartbeat', 'probe'])('accepts the %s of a left-out server that has returned', (kind) => {
+  const leftOut = { ids: ['a'], index: 5, isEnforced: true };
+  const survivor = newNode({ id: 'b', servers: voters('b', 'c'), known: { leftOut } });
+  const { node } = newLeader({ known: { leftOut: { ...leftOut, ids: [] } } });
+  const peer = peerOf(node, 'b');
+  peer.heartbeatInFlight = false;
+  if (kind === 'probe') peer.joining = 'verifying';
+  const out = stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' });
+  expect(leftOutError(survivor, 'a', singleEffect(out, 'sendHeartbeat').request)).toBeNull();
 });

@@ -27,8 +27,11 @@ export function newerLeftOut(own: LeftOut | undefined, sent: LeftOut | undefined
   return sent !== undefined && sent.index >= (own?.index ?? 0) ? sent : own;
 }
 
-/** Returns a candidate's header, which shows that it belongs to the recovered cluster. */
-export function candidateHeader({ self, known: { leftOut } }: NodeState): RPCHeader {
+/**
+ * Returns a header which shows that this server belongs to the recovered cluster, for a survivor that
+ * may not know yet that this ID has returned.
+ */
+export function recoveredHeader({ self, known: { leftOut } }: NodeState): RPCHeader {
   if (!leftOut?.isEnforced) return self.header;
   return { ...self.header, knownServers: encodeLists({ ...NO_LISTS, leftOut }) };
 }
