@@ -2,9 +2,12 @@ import { describe, expect, it } from 'vitest';
 import {
   commitWith,
   effectsOfKind,
+  elect,
+  markAppended,
   newLeader,
   newNode,
   peerOf,
+  runPosted,
   singleEffect,
   step,
   stepPeerLoop,
@@ -18,7 +21,11 @@ import {
   respondToProbe,
   runMainLoop,
 } from '../../../dev/fixtures/new-server.ts';
-import { ConfigurationChangeCommand as Command } from '../../configuration.ts';
+import {
+  ConfigurationChangeCommand as Command,
+  Configuration,
+  ServerSuffrage,
+} from '../../configuration.ts';
 import { AppendEntriesRequest, type RPCHeader } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
@@ -103,9 +110,9 @@ describe('an unchecked nonvoter', () => {
   });
 });
 
-it('sends a new nonvoter no entries without a cluster ID until it is a member for good', () => {
+it.each(['', CLUSTER])('holds back entries until an addition commits (cluster: %j)', (id) => {
   const node = establishedLeader();
-  node.clusterID = '';
+  node.clusterID = id;
   const probe = add(node, 'd', { command: Command.AddNonvoter });
   const added = runMainLoop(node, respondToProbe(node, probe));
   expect(added.timers).toContainEqual(
@@ -114,4 +121,21 @@ it('sends a new nonvoter no entries without a cluster ID until it is a member fo
   expect([sendsTo(added, 'd'), sendsTo(commitTimer(node, 'd'), 'd')]).toEqual([false, false]);
   commitWith(node, 'b', 3);
   expect(sendsTo(commitTimer(node, 'd'), 'd')).toBe(true);
+});
+
+it('holds back the entries of a voter whose addition a sole voter commits alone', () => {
+  const { node } = newLeader({ servers: voters('a') });
+  runPosted(node, markAppended(node, 2));
+  expect(sendsTo(change(node, 'd', { unchecked: true }), 'd')).toBe(false);
+  runPosted(node, markAppended(node, 3));
+  expect(sendsTo(commitTimer(node, 'd'), 'd')).toBe(true);
+});
+
+it("holds back the entries of a nonvoter whose addition is an earlier leader's", () => {
+  const node = newNode();
+  const { latest } = node.configurations;
+  const d = { id: 'd', address: 'd:1', suffrage: ServerSuffrage.Nonvoter };
+  node.configurations.latest = new Configuration([...latest.servers, d]);
+  const { out } = elect(node);
+  expect([sendsTo(out, 'b'), sendsTo(out, 'd')]).toEqual([true, false]);
 });

@@ -70,14 +70,15 @@ export function trackChange(
 }
 
 /**
- * Holds back a new nonvoter's entries until the entry that adds it has committed. Without a cluster
- * ID, a leader that lacks that entry would take them for another cluster's.
+ * Holds back a new member's entries until the entry that adds it has committed. Until the member has
+ * the cluster ID, a leader that lacks that entry would take them for another cluster's.
  */
 export function holdUntilAdded(node: NodeState, peer: Progress, out: Effects): void {
   const { latest, latestIndex, committed } = node.configurations;
   const { id } = peer.server;
-  if (node.clusterID !== '' || peer.hold !== null) return;
-  if (inConfiguration(committed, id) || hasVote(latest, id)) return;
+  if (peer.hold !== null || inConfiguration(committed, id)) return;
+  // A voter must not wait for a commit that may need it.
+  if (hasVote(latest, id) && peer.leadership.commitment.soleVoterIndex < latestIndex) return;
   peer.hold = latestIndex;
   out.setPeerTimer(peer, 'commit', 0);
 }

@@ -191,7 +191,6 @@ function changeConfiguration(
     if (catchUpOf(changed) === undefined) changed.isIntact = false;
     // The requests that carry this entry then also list the new voter.
     listIfIntact(node, changed, out);
-    holdUntilAdded(node, changed, out);
   }
   for (const peer of leadership.peers.values()) replicate(node, peer, out);
   resolveConfirmedReads(node, leadership, out);
@@ -286,6 +285,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
         adoptCatchUpPeer(leadership, server) ??
         new Progress(leadership, server, lastIndexOf(node) + 1, now.ms);
       if (isUnchecked(node, server.id)) peer.hold = 'unchecked';
+      holdUntilAdded(node, peer, out);
       leadership.peers.set(server.id, peer);
       out.push({
         kind: 'observe',
