@@ -143,7 +143,9 @@ export function unknownDataReason(
   if (isLeftOut(node, id)) return foreignDataReason('a recovery has left it out');
   if (isFromThisCluster(node, reply) || formerMemberAt(node, peer, reply) !== undefined)
     return null;
-  const held = peer.leadership.abortedCatchUps.get(id);
+  // Only a server without a cluster ID can pass for one whose catch-up was aborted.
+  const hasOtherID = node.clusterID === '' && !!reply.rpcHeader.clusterID?.length;
+  const held = hasOtherID ? undefined : peer.leadership.abortedCatchUps.get(id);
   if ((held !== undefined && lastLog >= held) || wasAcceptedWithoutID(node, id, reply)) return null;
   return (
     `expected an empty server, found entries up to ${lastLog} and no cluster ID to verify ` +

@@ -155,6 +155,15 @@ describe('a new voter', () => {
     expect(out.list.at(-1)).toEqual(failure(/from server "d" at x:1, got one from "b"$/));
   });
 
+  it('does not pass for an aborted catch-up if only it has a cluster ID', () => {
+    const node = establishedLeader();
+    node.clusterID = '';
+    leadershipOf(node).abortedCatchUps.set('d', 1);
+    const rpcHeader = { ...headerOf('d'), clusterID: utf8('0123456789abcdef') };
+    const refused = respondToProbe(node, add(node, 'd'), { rpcHeader, lastLog: 2, term: 2 });
+    expect(runMainLoop(node, refused).list.at(-1)).toEqual(failure(/expected an empty server/));
+  });
+
   it('is rejected without log truncation if it has a conflicting entry', () => {
     const node = establishedLeader();
     leadershipOf(node).abortedCatchUps.set('d', 1);
