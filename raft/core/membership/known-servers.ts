@@ -49,6 +49,8 @@ export interface KnownServers extends ServerLists {
   readonly isNew: boolean;
   /** True until a leader first sends this new server more than a heartbeat. */
   readonly isBlank?: boolean | undefined;
+  /** The term of the last leader that has sent this new server more than a heartbeat. */
+  readonly leaderTerm?: number | undefined;
 }
 
 /** The lists of a server that knows nothing about the others. */
@@ -67,6 +69,7 @@ const readLists = objectOf<SentLists>({ ...LISTS, version: optional(assertIndex)
 const readKnown = objectOf<KnownServers>({
   isNew: assertBoolean,
   isBlank: optional(assertBoolean),
+  leaderTerm: optional(assertIndex),
   ...LISTS,
 });
 

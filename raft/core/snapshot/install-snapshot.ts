@@ -9,6 +9,7 @@ import { updateCampaignGuard } from '../election/campaign-guard.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
+import { beforeData } from '../membership/emptied-voters.ts';
 import { updateKnown } from '../membership/update-known.ts';
 import type { NodeState } from '../node-state.ts';
 import type { NewSnapshot, RequestID } from '../state-parts.ts';
@@ -94,7 +95,7 @@ function receive(
       size: request.size,
     };
     updateCampaignGuard(node, { term: request.term, commitIndex: null }, out);
-    updateKnown(node, { isBlank: undefined }, out);
+    updateKnown(node, beforeData(node, request.term), out);
     node.installation = snapshot;
     out.push({ kind: 'receiveSnapshot', ...snapshot });
   } catch (error) {

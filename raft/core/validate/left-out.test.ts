@@ -1,7 +1,14 @@
 import { expect, it } from 'vitest';
-import { newLeader, newNode, peerOf, singleEffect, stepPeerLoop, voters } from '../../../dev/fixtures/core.ts';
+import {
+  newLeader,
+  newNode,
+  peerOf,
+  singleEffect,
+  stepPeerLoop,
+  voters,
+} from '../../../dev/fixtures/core.ts';
 import { RequestVoteRequest } from '../../ports/messages.ts';
-import { recoveredHeader, leftOutError } from './left-out.ts';
+import { leftOutError, recoveredHeader } from './left-out.ts';
 
 it.each([
   [4, false],
