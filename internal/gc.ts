@@ -100,7 +100,7 @@ function oldGenerationBytes(): number {
  * of which can outlast the leader's lease. With two million live objects and commands of 4 or
  * 64 KiB, that doubles the throughput. With a small heap, it would cost about 15%.
  *
- * Use it for buffers that `freeBytes` must not free, such as those that reach user code.
+ * Use it for buffers that `freeBuffer` must not free, such as those that reach user code.
  */
 export function fillYoungHeap(bufferBytes: number): void {
   if (ballast !== null) return;

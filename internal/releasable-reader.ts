@@ -1,4 +1,4 @@
-import { isUnshared, markUnshared } from './free-bytes.ts';
+import { markPrivateStream, recordMethods } from './ownership.ts';
 import { RaftError } from './raft-error.ts';
 import { hasMethod } from './type-guards.ts';
 
@@ -13,9 +13,13 @@ export class ReleasableReader implements AsyncIterable<Uint8Array> {
   #released = false;
   #isBorrowed = false;
 
+  static {
+    recordMethods(ReleasableReader.prototype);
+  }
+
   constructor(source: AsyncIterable<Uint8Array>) {
     this.source = source;
-    if (isUnshared(source)) markUnshared(this);
+    markPrivateStream(this, source);
   }
 
   /**
@@ -62,6 +66,10 @@ export class ClosingReader implements AsyncIterable<Uint8Array> {
   #ending: Promise<void> | null = null;
   /** True if the data ended before the reader was closed, left or failed. */
   #isComplete = false;
+
+  static {
+    recordMethods(ClosingReader.prototype);
+  }
 
   /**
    * @param release frees what `chunks` reads from. A generator cannot do that itself, because its

@@ -1,4 +1,5 @@
 import { assertOptions, describe, throwInvalid } from './checks.ts';
+import { assertNotFreed } from './free-buffer.ts';
 import { RaftError, type RaftErrorCode } from './raft-error.ts';
 import { isBytes } from './type-guards.ts';
 
@@ -33,8 +34,12 @@ export const assertString = fromTypeGuard('a string', (value) => typeof value ==
 /** Validates a boolean. */
 export const assertBoolean = fromTypeGuard('true or false', (value) => typeof value === 'boolean');
 
-/** Validates a `Uint8Array` without copying it. */
-export const assertBytes = fromTypeGuard('a Uint8Array', (value) => isBytes(value));
+/** Validates a `Uint8Array` without copying it. Rejects one whose memory is gone. */
+export const assertBytes: Validator<Uint8Array> = (name, value) => {
+  if (!isBytes(value)) return throwInvalid(name, 'a Uint8Array', value);
+  assertNotFreed(name, value);
+  return value;
+};
 
 /** Validates a finite number. */
 export const assertFiniteNumber: Validator<number> = (name, value) =>

@@ -1,5 +1,6 @@
 import { copyBytes, utf8ToString } from '../internal/bytes.ts';
 import { invalidArgument } from '../internal/checks.ts';
+import { recordMethods } from '../internal/ownership.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { assertBytes, assertPositiveInteger } from '../internal/validators.ts';
 import { asError, ErrKeyNotFound, hasCode, wrapError } from '../raft/errors.ts';
@@ -74,6 +75,10 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
   #failure: Error | null = null;
   #closing: Promise<void> | null = null;
   #telemetry: StoreTelemetry | null = null;
+
+  static {
+    recordMethods(StableKeys.prototype);
+  }
 
   /** @internal */
   constructor(database: KeyRecords) {

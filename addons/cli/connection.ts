@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Server } from '../../index.ts';
-import { freeBytes } from '../../internal/free-bytes.ts';
+import { freeBuffer } from '../../internal/free-buffer.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
@@ -220,7 +220,7 @@ export class Connection {
       this.#clients[request.permission === 'status' ? 'status' : 'admin'],
       encoded,
     ).catch(rethrowAsOneLine);
-    freeBytes(encoded.body);
+    freeBuffer(encoded.body);
     return decodeBody(request.name, body, request.readResult);
   }
 

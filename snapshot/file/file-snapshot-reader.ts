@@ -1,8 +1,8 @@
 import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, ReadableFile } from '../../internal/files/file-system.ts';
-import { markUnshared } from '../../internal/free-bytes.ts';
 import { fillYoungHeap } from '../../internal/gc.ts';
+import { markPrivateStream, recordMethods } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { ClosingReader } from '../../internal/releasable-reader.ts';
 import { decodeNamedSnapshotMeta, type StoredSnapshotMeta } from './snapshot-meta-codec.ts';
@@ -121,6 +121,10 @@ export class FileSnapshotReader extends ClosingReader {
   readonly stateFile: StateFile | null;
   #isConsumed = false;
 
+  static {
+    recordMethods(FileSnapshotReader.prototype);
+  }
+
   /**
    * @param crc the file's previously verified CRC-64
    * @param chunkBytes the size of a chunk
@@ -133,7 +137,7 @@ export class FileSnapshotReader extends ClosingReader {
   ) {
     super(readVerifiedChunks(file, crc, chunkBytes), () => file.close());
     this.stateFile = stateFile;
-    markUnshared(this);
+    markPrivateStream(this);
   }
 
   /** Throws a `RaftError` (`ERR_SNAPSHOT_CLOSED`) if called twice. */

@@ -2,8 +2,8 @@ import { utf8 } from '../../internal/bytes.ts';
 import { invalidArgument } from '../../internal/checks.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, WritableFile } from '../../internal/files/file-system.ts';
-import { markUnshared } from '../../internal/free-bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
+import { markPrivateStream, recordMethods } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { isBytes } from '../../internal/type-guards.ts';
 import { asError } from '../../raft/errors.ts';
@@ -58,11 +58,15 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   #outcome: Promise<void> | null = null;
   #lastTask: Promise<unknown> = Promise.resolve();
 
+  static {
+    recordMethods(FileSnapshotSink.prototype);
+  }
+
   /** @internal Created by the store. */
   constructor(init: FileSnapshotSinkInit) {
     this.#init = init;
     this.#buffer = new ChunkBuffer(init.chunkBytes ?? CHUNK_BYTES);
-    markUnshared(this);
+    markPrivateStream(this);
   }
 
   /**

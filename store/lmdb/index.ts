@@ -15,7 +15,7 @@
  */
 
 import { assertOptions, checkObject } from '../../internal/checks.ts';
-import { markUnshared } from '../../internal/free-bytes.ts';
+import { markCopyingStore } from '../../internal/ownership.ts';
 import { recordStartupFailure } from '../failure-file.ts';
 import { LMDBEnvironment } from './lmdb-environment.ts';
 import { LMDBStore } from './lmdb-store.ts';
@@ -67,7 +67,7 @@ export async function newLMDBStore(pathOrOptions: string | LMDBStoreOptions): Pr
   );
   try {
     const store = new LMDBStore(environment);
-    markUnshared(store);
+    markCopyingStore(store);
     return store;
   } catch (thrown) {
     await environment.close();

@@ -1,3 +1,4 @@
+import { recordMethods } from '../../internal/ownership.ts';
 import { assertPositiveInteger } from '../../internal/validators.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import {
@@ -51,6 +52,10 @@ export class LMDBStore
   readonly #log: BlockLog;
   readonly #staged: StagedCommitIndex;
   readonly #maxBlockBytes: number;
+
+  static {
+    recordMethods(LMDBStore.prototype);
+  }
 
   /** @internal Use `newLMDBStore`. */
   constructor(environment: LMDBEnvironment, maxBlockBytes = MAX_BLOCK_BYTES) {

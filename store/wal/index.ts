@@ -17,7 +17,7 @@
 
 import { assertOptions, checkObject } from '../../internal/checks.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
-import { markUnshared } from '../../internal/free-bytes.ts';
+import { markCopyingStore } from '../../internal/ownership.ts';
 import { integerInRange } from '../../internal/validators.ts';
 import { recordStartupFailure } from '../failure-file.ts';
 import { LMDBEnvironment } from '../lmdb/lmdb-environment.ts';
@@ -81,7 +81,7 @@ export async function newWALStore(pathOrOptions: string | WALStoreOptions): Prom
     const { owner } = environment;
     const parts = { files: nodeFileSystem, database: environment, owner, segmentBytes };
     const store = new WALStore(environment, await openSegments(parts));
-    markUnshared(store);
+    markCopyingStore(store);
     return store;
   } catch (thrown) {
     await environment.close();

@@ -1,4 +1,5 @@
 import type { EditableFileSystem } from '../../internal/files/file-system.ts';
+import { recordMethods } from '../../internal/ownership.ts';
 import { assertPositiveInteger } from '../../internal/validators.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import {
@@ -51,6 +52,10 @@ export class WALStore
   readonly #database: KeyDatabase;
   readonly #log: SegmentLog;
   readonly #staged: StagedCommitIndex;
+
+  static {
+    recordMethods(WALStore.prototype);
+  }
 
   /** @internal Use `newWALStore`. */
   constructor(database: KeyDatabase, log: SegmentLog) {

@@ -1,6 +1,6 @@
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
-import { isUnshared } from '../../internal/free-bytes.ts';
 import type { Decoder } from '../../internal/msgpack/decode.ts';
+import { isPrivateStream } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -94,7 +94,7 @@ export class ClientConnection implements StreamHandler {
 
   /** Frees chunks that only the requests sent so far refer to, unless user code can see them. */
   freeAfterWrites(chunks: readonly Uint8Array[]): void {
-    if (chunks.length === 0 || this.#failure !== null || !isUnshared(this.#stream)) return;
+    if (chunks.length === 0 || this.#failure !== null || !isPrivateStream(this.#stream)) return;
     this.#stream.freeAfterWrites?.(chunks);
   }
 

@@ -1,5 +1,6 @@
 import { Channel } from '../../internal/channel.ts';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { recordMethods } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { type Clock, systemClock, type TimerHandle } from '../../internal/time/clock.ts';
@@ -90,6 +91,10 @@ export class BoundedPipeline implements AppendPipeline {
   readonly #blocked = new Set<Deferred<void>>();
   #isDelivering = false;
   #failure: Error | null = null;
+
+  static {
+    recordMethods(BoundedPipeline.prototype);
+  }
 
   constructor(link: PipelineLink, options: PipelineOptions) {
     this.#link = link;

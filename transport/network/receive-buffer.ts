@@ -1,4 +1,4 @@
-import { freeBytes } from '../../internal/free-bytes.ts';
+import { freeBuffer } from '../../internal/free-buffer.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Scanner } from '../../internal/msgpack/scan.ts';
 
@@ -62,7 +62,7 @@ export class ReceiveBuffer {
     if (this.#end + chunk.length > this.#bytes.length) this.#reserve(chunk.length);
     this.#bytes.set(chunk, this.#end);
     this.#end += chunk.length;
-    if (this.#ownsChunks) freeBytes(chunk);
+    if (this.#ownsChunks) freeBuffer(chunk);
   }
 
   /** Returns the first unread byte, or `undefined` if the buffer is empty. */
@@ -116,7 +116,7 @@ export class ReceiveBuffer {
     const fits = isReusable && 2 * (this.length + count) <= this.#bytes.length;
     const buffer = fits ? this.#bytes : allocate(this.length + count);
     buffer.set(this.#bytes.subarray(this.#start, this.#end));
-    if (!fits && (this.#ownsBuffer || this.#ownsChunks)) freeBytes(this.#bytes);
+    if (!fits && (this.#ownsBuffer || this.#ownsChunks)) freeBuffer(this.#bytes);
     this.#end = this.length;
     this.#start = 0;
     this.#bytes = buffer;

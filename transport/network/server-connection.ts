@@ -1,8 +1,8 @@
 import { utf8ToString } from '../../internal/bytes.ts';
 import { catchRejection } from '../../internal/callbacks.ts';
-import { isUnshared, markUnshared } from '../../internal/free-bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { Encoder, type TimeFormat } from '../../internal/msgpack/encode.ts';
+import { isPrivateStream, markPrivateStream } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -88,7 +88,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
 
   constructor(stream: StreamConnection, context: ServerContext) {
     this.#stream = stream;
-    this.#ownsChunks = isUnshared(stream);
+    this.#ownsChunks = isPrivateStream(stream);
     this.#buffer = new ReceiveBuffer(this.#ownsChunks);
     this.#context = context;
     this.#limits = context.limits;
@@ -229,7 +229,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
         () => this.#applyBackpressure(),
         mayShare,
       );
-      if (this.#ownsChunks) markUnshared(this.#snapshot);
+      if (this.#ownsChunks) markPrivateStream(this.#snapshot, this.#stream);
       // Bytes that arrived with the request belong to the snapshot.
       if (this.#buffer.length > 0) this.#snapshot.feed(this.#buffer.takeBytes(command.size));
     }

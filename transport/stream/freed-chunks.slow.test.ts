@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { needs } from '../../dev/fixtures/needs.ts';
 import { Receiver } from '../../dev/fixtures/transport/stream.ts';
-import { freeBytes } from '../../internal/free-bytes.ts';
+import { freeBuffer } from '../../internal/free-buffer.ts';
 import { SocketConnection, wrapOwnSocket } from './socket-connection.ts';
 import { writeOwned } from './stream-layer.ts';
 
@@ -73,7 +73,7 @@ describe('freeing chunks', () => {
 
   it('keeps a received chunk that another listener sees', async () => {
     const socket = new Duplex({ read() {} });
-    new Receiver(wrapOwnSocket(socket)).received = freeBytes;
+    new Receiver(wrapOwnSocket(socket)).received = freeBuffer;
     const lengths: number[] = [];
     socket.on('data', (chunk: Uint8Array) => lengths.push(chunk.length));
     socket.push(new Uint8Array(SIZE));

@@ -1,4 +1,4 @@
-import { isUnshared, markUnshared } from '../../internal/free-bytes.ts';
+import { markPrivateStream, recordMethods } from '../../internal/ownership.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import {
   guardedHandler,
@@ -24,6 +24,10 @@ export class PeekedConnection implements StreamConnection, StreamHandler {
   #isPaused = false;
   #isClosed = false;
 
+  static {
+    recordMethods(PeekedConnection.prototype);
+  }
+
   /**
    * @param decide called once with the first byte, or `null` if the connection closes first;
    *   returns true to strip the byte from the stream
@@ -31,7 +35,7 @@ export class PeekedConnection implements StreamConnection, StreamHandler {
   constructor(stream: StreamConnection, decide: (firstByte: number | null) => boolean) {
     this.#stream = stream;
     this.#decide = decide;
-    if (isUnshared(stream)) markUnshared(this);
+    markPrivateStream(this, stream);
     if (stream.endWriting !== undefined) this.endWriting = () => stream.endWriting?.();
   }
 

@@ -1,5 +1,6 @@
 import { catchRejection, checkSyncMethods } from '../../internal/callbacks.ts';
-import { isUnshared, MIN_FREED_BYTES } from '../../internal/free-bytes.ts';
+import { MIN_FREED_BYTES } from '../../internal/free-buffer.ts';
+import { isPrivateStream } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError, hasCause } from '../../raft/errors.ts';
@@ -49,7 +50,7 @@ export interface StreamConnection {
   writeMany?(chunks: readonly Uint8Array[]): boolean;
   /** @internal Like `write`, and frees `chunk` once it is sent. Call it through `writeOwned`. */
   writeAndFree?(chunk: Uint8Array): boolean;
-  /** @internal Frees `chunks` once everything written so far is sent. Only for an unshared stream. */
+  /** @internal Frees `chunks` once everything written so far is sent. Only for a private stream. */
   freeAfterWrites?(chunks: readonly Uint8Array[]): void;
   /** Pauses reading until `resume`; a few more bytes may still arrive. */
   pause(): void;
@@ -200,7 +201,7 @@ export function isRefusal(error: unknown): boolean {
 
 /** Sends a chunk that nothing else refers to, and frees it unless user code can see it. */
 export function writeOwned(stream: StreamConnection, chunk: Uint8Array): boolean {
-  const mayFree = chunk.length >= MIN_FREED_BYTES && isUnshared(stream);
+  const mayFree = chunk.length >= MIN_FREED_BYTES && isPrivateStream(stream);
   return mayFree && stream.writeAndFree ? stream.writeAndFree(chunk) : stream.write(chunk);
 }
 

@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { ReadableStream } from 'node:stream/web';
 import { createGunzip, createGzip } from 'node:zlib';
 import { Configuration, type SnapshotMeta } from '../../../index.ts';
-import { freeBytes } from '../../../internal/free-bytes.ts';
+import { freeBuffer } from '../../../internal/free-buffer.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { unpooledCopy } from '../../../internal/slab.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
@@ -88,7 +88,7 @@ async function compress(chunks: Chunks, gzip: Transform): Promise<void> {
       abort = reject;
       gzip.write(chunk, (error) => (error ? reject(error) : resolve()));
     });
-    freeBytes(chunk);
+    freeBuffer(chunk);
   }
   gzip.end();
 }

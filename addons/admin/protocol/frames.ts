@@ -2,7 +2,7 @@ import { concatBytes, wellFormed } from '../../../internal/bytes.ts';
 import { readValue } from '../../../internal/codec/read-value.ts';
 import type { ValueLimits } from '../../../internal/codec/value-format.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
-import { freeBytes, isUnshared, markUnshared } from '../../../internal/free-bytes.ts';
+import { freeBuffer } from '../../../internal/free-buffer.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { ReceiveBuffer } from '../../../transport/portable.ts';
@@ -134,9 +134,12 @@ function decodeContent(bytes: Uint8Array): unknown {
   return new Uint8Array(buffer, byteOffset + BIN32_HEADER_BYTES, size);
 }
 
+/** The buffers of received frames that only the library has seen. */
+const ownFrames = new WeakSet<ArrayBufferLike>();
+
 /** Frees the received frame that `part` is a view of, unless user code can have seen its memory. */
 export function freeFrameOf(part: Uint8Array): void {
-  if (isUnshared(part.buffer)) freeBytes(new Uint8Array(part.buffer));
+  if (ownFrames.has(part.buffer)) freeBuffer(new Uint8Array(part.buffer));
 }
 
 /** Reassembles frames from a byte stream. */
@@ -190,7 +193,7 @@ export class FrameReader {
     const bytes = this.#buffer.takeBytes(bodyBytes);
     if (this.#buffer.length < bodyBytes) this.#copyRest();
     const isWhole = bodyBytes >= LONG_BYTES && bodyBytes === bytes.buffer.byteLength;
-    if (isWhole && this.#ownsChunks) markUnshared(bytes.buffer);
+    if (isWhole && this.#ownsChunks) ownFrames.add(bytes.buffer);
     return decodeContent(bytes);
   }
 

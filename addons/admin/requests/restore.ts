@@ -7,8 +7,8 @@ import {
 } from '../../../index.ts';
 import { invalidArgument, invalidConfig } from '../../../internal/checks.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
-import { isUnshared } from '../../../internal/free-bytes.ts';
 import { fillYoungHeap } from '../../../internal/gc.ts';
+import { isPrivateStream } from '../../../internal/ownership.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
   assertBoolean,
@@ -109,7 +109,7 @@ class Upload implements Stream {
     await this.sink.write(bytes);
     this.size += bytes.length;
     this.crc = crc32(bytes, 0, bytes.length, this.crc);
-    if (isUnshared(this.sink)) freeFrameOf(bytes);
+    if (isPrivateStream(this.sink)) freeFrameOf(bytes);
     // The length is zero if the frame was freed.
     fillYoungHeap(bytes.length);
     return null;

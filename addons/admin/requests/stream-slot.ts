@@ -1,6 +1,7 @@
 import { errors } from '../../../index.ts';
-import { freeBytes, isUnshared } from '../../../internal/free-bytes.ts';
+import { freeBuffer } from '../../../internal/free-buffer.ts';
 import { fillYoungHeap } from '../../../internal/gc.ts';
+import { isPrivateStream } from '../../../internal/ownership.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 
@@ -34,7 +35,7 @@ export async function* rechunk(
 ): AsyncGenerator<Uint8Array, void> {
   let chunk = new Uint8Array(CHUNK_BYTES);
   let sizeBytes = 0;
-  const ownsChunks = isUnshared(source);
+  const ownsChunks = isPrivateStream(source);
   for await (const whole of source) {
     for (let rest = whole; rest.length > 0; ) {
       const part = rest.subarray(0, CHUNK_BYTES - sizeBytes);
@@ -48,7 +49,7 @@ export async function* rechunk(
       chunk = new Uint8Array(CHUNK_BYTES);
       sizeBytes = 0;
     }
-    if (ownsChunks) freeBytes(whole);
+    if (ownsChunks) freeBuffer(whole);
   }
   if (sizeBytes > 0) yield chunk.subarray(0, sizeBytes);
 }

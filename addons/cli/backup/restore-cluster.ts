@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
-import { freeBytes } from '../../../internal/free-bytes.ts';
+import { freeBuffer } from '../../../internal/free-buffer.ts';
 import { cliCommand } from '../../../internal/shell-command.ts';
 import { printable, QUORATE } from '../../../internal/text.ts';
 import { asError } from '../../../raft/internal.ts';
@@ -99,7 +99,7 @@ async function upload(
     for await (const bytes of withProgress('uploading', meta.size, rechunk(state))) {
       await connection.call(leader, WRITE_UPLOAD, { stream, bytes }, STREAM_EXPIRY_MS);
       crc = crc32(bytes, 0, bytes.length, crc);
-      freeBytes(bytes);
+      freeBuffer(bytes);
     }
     return crc;
   });

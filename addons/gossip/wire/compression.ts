@@ -31,14 +31,14 @@ export function decodeCompressed(
 ): Uint8Array {
   const { algorithm, bytes } = compressed.read(from, { algorithm: LZW, bytes: new Uint8Array(0) });
   if (algorithm !== LZW) throw malformed(`expected compression with LZW, got ${algorithm}`);
-  const freeBytes = proportionalBytes(bytes.length);
-  const limit = Math.min(maxBytes, freeBytes + (budget?.availableBytes() ?? 0));
+  const unchargedBytes = proportionalBytes(bytes.length);
+  const limit = Math.min(maxBytes, unchargedBytes + (budget?.availableBytes() ?? 0));
   let message: Uint8Array | undefined;
   try {
     message = decompress(bytes, limit);
     return message;
   } finally {
     // On failure, charge the full limit: decompression may have failed at the last byte.
-    budget?.spend(message?.length ?? limit, freeBytes);
+    budget?.spend(message?.length ?? limit, unchargedBytes);
   }
 }

@@ -29,8 +29,9 @@ export class TokenBucket {
     return Math.floor(this.#bytes);
   }
 
-  /** Charges for the part of `workBytes` that exceeds `freeBytes`. */
-  spend(workBytes: number, freeBytes: number): void {
-    if (workBytes > freeBytes) this.#bytes = this.availableBytes() - (workBytes - freeBytes);
+  /** Charges for the part of `workBytes` that exceeds `unchargedBytes`. */
+  spend(workBytes: number, unchargedBytes: number): void {
+    if (workBytes > unchargedBytes)
+      this.#bytes = this.availableBytes() - (workBytes - unchargedBytes);
   }
 }

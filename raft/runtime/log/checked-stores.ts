@@ -1,7 +1,7 @@
 import { requireSync } from '../../../internal/callbacks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
-import { isUnshared } from '../../../internal/free-bytes.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { isCopyingStore } from '../../../internal/ownership.ts';
 import { invalidStoreResult, isIndex } from '../../arguments.ts';
 import { type Config, clockOf } from '../../config.ts';
 import {
@@ -93,8 +93,8 @@ export class CheckedLogs implements LogStore, MonotonicLogStore {
   }
 
   /** True if each read returns new copies that user code cannot see. */
-  get isUnshared(): boolean {
-    return isUnshared(this.#store);
+  get copiesReads(): boolean {
+    return isCopyingStore(this.#store);
   }
 
   isMonotonic(): boolean {

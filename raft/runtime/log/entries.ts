@@ -43,7 +43,7 @@ export function takeEntries(
  * yet stay in memory, because the store cannot return them.
  */
 export class Entries {
-  readonly #store: LogStore & { readonly isUnshared?: boolean };
+  readonly #store: LogStore & { readonly copiesReads?: boolean };
   readonly #watchdog: Watchdog | null;
   readonly #limits: NodeLimits;
   readonly #recent = new RingBuffer<Log>(1024);
@@ -76,8 +76,8 @@ export class Entries {
   }
 
   /** True if only the caller of {@link read} refers to the entries that come from the store. */
-  get isStoreUnshared(): boolean {
-    return this.#store.isUnshared === true;
+  get storeCopiesReads(): boolean {
+    return this.#store.copiesReads === true;
   }
 
   /** True when entry `index` can be read without the store. */

@@ -14,8 +14,8 @@ export class ReadAhead {
   readonly #maxEntries: number;
   #logs = NONE;
   #next = 0;
-  #isUnshared = false;
-  readonly #unsharedBatches = new WeakSet<readonly Log[]>();
+  #ownsLogs = false;
+  readonly #ownBatches = new WeakSet<readonly Log[]>();
 
   constructor(entries: Entries, { readAheadEntries }: Pick<NodeLimits, 'readAheadEntries'>) {
     this.#entries = entries;
@@ -37,27 +37,27 @@ export class ReadAhead {
     const maxLast = Math.max(last, first + this.#maxEntries - 1);
     let lastRead = this.#entries.readsRanges ? Math.max(last, end) : last;
     if (lastRead > maxLast) lastRead = maxLast;
-    const { isStoreUnshared } = this.#entries;
+    const { storeCopiesReads } = this.#entries;
     const logs = this.#entries.read(first, lastRead, maxBytes);
     const bufferAndTake = (read: readonly Log[]): Log[] => {
       this.#logs = read;
       this.#next = 0;
-      this.#isUnshared = isStoreUnshared;
+      this.#ownsLogs = storeCopiesReads;
       return this.#take(count, maxBytes);
     };
     return isPromiseLike(logs) ? logs.then(bufferAndTake) : bufferAndTake(logs);
   }
 
   /** True if only the caller of {@link read} refers to the entries of this result. */
-  isUnshared(batch: readonly Log[]): boolean {
-    return this.#unsharedBatches.has(batch);
+  isOwnCopy(batch: readonly Log[]): boolean {
+    return this.#ownBatches.has(batch);
   }
 
   #take(count: number, maxBytes: number): Log[] {
     const found = takeEntries(this.#logs, this.#next, count, maxBytes);
     this.#next += found.length;
     if (this.#next === this.#logs.length) this.#logs = NONE;
-    if (this.#isUnshared) this.#unsharedBatches.add(found);
+    if (this.#ownsLogs) this.#ownBatches.add(found);
     return found;
   }
 }

@@ -1,6 +1,6 @@
 import { requireSync } from '../../../internal/callbacks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
-import { isUnshared, markUnshared } from '../../../internal/free-bytes.ts';
+import { isPrivateStream, markDisposableRequest } from '../../../internal/ownership.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { formatPeer, type ServerAddress } from '../../configuration.ts';
@@ -241,8 +241,8 @@ export class PeerSenders {
     const logs = request.entries ?? [];
     const sent = summarize(logs);
     // Lets the transport free the entries' data, so nothing below may use it.
-    if (pipeline.readAhead.isUnshared(logs) && isUnshared(pipeline.transport))
-      markUnshared(request);
+    if (pipeline.readAhead.isOwnCopy(logs) && isPrivateStream(pipeline.transport))
+      markDisposableRequest(request);
     let accepted: Promise<unknown>;
     try {
       // A user's transport may return a plain value.

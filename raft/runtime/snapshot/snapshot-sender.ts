@@ -1,5 +1,5 @@
 import { onAbort } from '../../../internal/abort.ts';
-import { isUnshared, markUnshared } from '../../../internal/free-bytes.ts';
+import { markPrivateStream } from '../../../internal/ownership.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { TaskGroup } from '../../../internal/task-group.ts';
@@ -241,6 +241,6 @@ function withReadErrorHandler(
     return: () => held.release().then(() => ({ done: true, value: undefined })),
   };
   const watched = { [Symbol.asyncIterator]: () => iterator };
-  if (isUnshared(held)) markUnshared(watched);
+  markPrivateStream(watched, held);
   return watched;
 }

@@ -1,7 +1,8 @@
 // These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
 
-import { describe, expect, it, type TestContext, vi } from 'vitest';
+import { describe, expect, it, type TestContext } from 'vitest';
 import { TestCA } from '../../../dev/fixtures/certificates.ts';
+import { recordFreedSizes } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
 import { temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
 import {
@@ -21,7 +22,6 @@ import {
   newNetworkTransportWithConfig,
   newTCPStreamLayer,
   newTLSStreamLayer,
-  SocketConnection,
 } from '../../../transport/index.ts';
 
 const COMMAND_BYTES = 20_000;
@@ -36,8 +36,7 @@ type Place = (typeof PLACES)[number] | 'nowhere';
  */
 async function catchUp(context: TestContext, [storeName, kind]: readonly string[], place: Place) {
   const member = kind === 'TLS' ? await (await TestCA.create('ours')).member() : null;
-  const written = vi.spyOn(SocketConnection.prototype, 'write');
-  context.onTestFinished(() => void vi.restoreAllMocks());
+  const freedSizes = recordFreedSizes(context);
   const seen: Uint8Array[] = [];
   const keep = (bytes: Uint8Array | null): void => {
     if (bytes?.length === COMMAND_BYTES) seen.push(bytes);
@@ -128,7 +127,7 @@ async function catchUp(context: TestContext, [storeName, kind]: readonly string[
     await until(() => applied.length === 2 * COMMANDS.length);
     expect(Buffer.concat(applied).equals(expected)).toBe(true);
   }
-  const freed = written.mock.calls.filter(([chunk]) => chunk.buffer.byteLength === 0);
+  const freed = freedSizes.filter((size) => size === COMMAND_BYTES);
   return { seen, freedCount: freed.length };
 }
 

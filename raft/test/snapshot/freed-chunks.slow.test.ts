@@ -1,18 +1,18 @@
 // These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
 
-import { describe, expect, it, type TestContext, vi } from 'vitest';
+import { describe, expect, it, type TestContext } from 'vitest';
 import { TestCA } from '../../../dev/fixtures/certificates.ts';
+import { recordFreedSizes } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
 import { temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
 import { defaultConfig, type FSM, newRaft, RaftState, silentLogger } from '../../../index.ts';
-import { FileSnapshotSink } from '../../../snapshot/file/file-snapshot-sink.ts';
+import { CHUNK_BYTES } from '../../../snapshot/file/file-snapshot-reader.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
 import {
   newNetworkTransportWithConfig,
   newTCPStreamLayer,
   newTLSStreamLayer,
-  SocketConnection,
   type StreamConnection,
 } from '../../../transport/index.ts';
 
@@ -150,13 +150,11 @@ describe.each(['TCP', 'TLS'])('over %s', (kind) => {
 
   it('frees the chunks that pass only through the library', async (context) => {
     needs(context, 'ArrayBuffer transfer');
-    const stored = vi.spyOn(FileSnapshotSink.prototype, 'write');
-    const sent = vi.spyOn(SocketConnection.prototype, 'writeAndFree');
-    context.onTestFinished(() => void vi.restoreAllMocks());
+    const freedSizes = recordFreedSizes(context);
     await restoreAndCatchUp(context, kind, 'nowhere');
-    const freed = (calls: [Uint8Array][]) => calls.filter(([chunk]) => chunk.length === 0).length;
-    // The state has four full chunks. The restore frees four, and the new server some more.
-    expect(freed(sent.mock.calls)).toBe(4);
-    expect(freed(stored.mock.calls)).toBeGreaterThan(4);
+    // The state has four full chunks. The restore frees them, and so does the sender.
+    expect(freedSizes.filter((size) => size === CHUNK_BYTES)).toHaveLength(8);
+    // Some releases of Node.js deliver TLS records as views of one buffer, which cannot be freed.
+    if (kind === 'TCP') expect(freedSizes.length).toBeGreaterThan(8);
   });
 });
