@@ -39,7 +39,7 @@ export {
 } from './errors.ts';
 export { failureOf } from './failure.ts';
 export { assertNoWorkerThread, declareCapabilities } from './fsm-capabilities.ts';
-export { rejectedFuture, SettableFuture } from './future.ts';
+export { futureOf, rejectedFuture, SettableFuture } from './future.ts';
 export { checkNewID, visibleID } from './new-members.ts';
 export {
   type DiskStall,
@@ -72,7 +72,7 @@ export type { StateParts } from './runtime/fsm/barrier-reads.ts';
 export { compareSnapshots, type DataLoss } from './runtime/log/usable-log.ts';
 export { FSM_BLOCKED } from './runtime/metrics/blocking-log.ts';
 export { RaftState } from './state.ts';
-export { parseTimeout } from './timeout.ts';
+export { abortOnSignal, parseTimeout } from './timeout.ts';
 export { copyValue } from './typed/copy-value.ts';
 export { FrameReader, FrameWriter, writeItems } from './typed/item-frames.ts';
 export { captureItems, restoreItems } from './typed/snapshot-items.ts';
