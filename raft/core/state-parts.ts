@@ -156,7 +156,7 @@ export class Leadership {
   /** The match indexes reached by the most recent aborted catch-ups, by server ID. */
   readonly abortedCatchUps = new Map<ServerID, number>();
   /** A no-op is due, to repeat the former members or because a peer waits for a new entry. */
-  mustAnnounce = false;
+  needsNoop = false;
   /** A step-down is queued on the main loop. Peer loops ignore all inputs until it runs. */
   isResigning = false;
   readonly reads = new PendingReads();

@@ -33,7 +33,7 @@ import {
 import { listIfIntact } from './membership/emptied-voters.ts';
 import { onPeerChecked } from './membership/first-contact.ts';
 import {
-  announceFormerMembers,
+  onAppendNoop,
   onCatchUp,
   onChangeConfiguration,
   onDecideRemoval,
@@ -110,7 +110,7 @@ const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
     if (transfer.phase === 'catching-up') onTargetFailed(node, transfer, now, out);
   },
   commitAdvanced: onCommitAdvanced,
-  announceFormerMembers,
+  appendNoop: onAppendNoop,
   peerIntact: (node, { peer }, _now, out) => listIfIntact(node, peer, out),
   peerChecked: onPeerChecked,
   newerTerm: onNewerTerm,
@@ -184,10 +184,10 @@ function onCommitAdvanced(
   shortenRestoreGrace(node, leadership, now);
   startDeferredReads(node, leadership, out);
   sendCommitIndex(node, leadership, out);
-  if (leadership.mustAnnounce) {
+  if (leadership.needsNoop) {
     // Use a separate step: while this one waits for the disk, peer loops could try to read the new
     // entry before it exists.
-    out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
+    out.push({ kind: 'post', input: { kind: 'appendNoop', leadership } });
   }
   const ended = ownSuffrageChange(node, before);
   if (ended === null) return;

@@ -323,18 +323,18 @@ function recordFormerMember(node: NodeState, peer: Progress): void {
   const { id, address } = peer.server;
   const held = peer.matchIndex === 0 ? null : Math.min(peer.matchIndex, node.commitIndex);
   node.formerMembers.add({ id, address, removedAt: node.configurations.latestIndex, held });
-  if (held !== null && !peer.hasClusterID) peer.leadership.mustAnnounce = true;
+  if (held !== null && !peer.hasClusterID) peer.leadership.needsNoop = true;
 }
 
 /**
- * Appends a no-op listing the former members if a follower's list may be incomplete. During a
- * restore or after TimeoutNow, no entry may be appended, so the next commit retries.
+ * Appends the no-op that is due. Like every no-op, it lists the former members. During a restore or
+ * after TimeoutNow, no entry may be appended, so the next commit retries.
  */
-export const announceFormerMembers: Handler<'announceFormerMembers'> = (node, input, now, out) => {
+export const onAppendNoop: Handler<'appendNoop'> = (node, input, now, out) => {
   const { leadership } = input;
-  if (node.leadership !== leadership || !leadership.mustAnnounce) return;
+  if (node.leadership !== leadership || !leadership.needsNoop) return;
   if (leadership.restore !== null || leadership.transfer?.phase === 'timeout-now-sent') return;
-  leadership.mustAnnounce = false;
+  leadership.needsNoop = false;
   const noop = { type: LogType.LogNoop, data: node.formerMembers.encode(), extensions: null };
   dispatch(node, leadership, [noop], now, out);
 };

@@ -44,8 +44,8 @@ export function sendNow(node: NodeState, peer: Progress, out: Effects): void {
 
 /** Asks the main loop to append a no-op. */
 export function requestNoop(leadership: Leadership, out: Effects): void {
-  leadership.mustAnnounce = true;
-  out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
+  leadership.needsNoop = true;
+  out.push({ kind: 'post', input: { kind: 'appendNoop', leadership } });
 }
 
 /** Stops replication to a peer immediately. */

@@ -8,9 +8,9 @@ import type { Watchdog } from '../log/watchdog.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
 import type { DurableState } from '../snapshot/durable-state.ts';
 import type { NodeDependencies } from './node-dependencies.ts';
+import type { PauseRule } from './pause-rule.ts';
 import type { InFlightEntries, PendingReplies } from './pending-replies.ts';
 import type { Published } from './published.ts';
-import type { Rejoin } from './rejoin.ts';
 
 /** State shared by the components of a running node. `NodeRunner` passes itself to each one. */
 export interface NodeContext {
@@ -29,7 +29,7 @@ export interface NodeContext {
   /** `null` for a purely in-memory FSM. */
   readonly durable: DurableState | null;
   readonly lateCalls: LateCalls;
-  readonly rejoin: Rejoin;
+  readonly pauseRule: PauseRule;
   /** Resolves once the log is durable up to `index`. Returns undefined if it already is. */
   untilSynced(index: number): Promise<void> | undefined;
   readonly published: Published;

@@ -3,7 +3,7 @@ import type { NodeState } from '../../core/node-state.ts';
 import { RaftState } from '../../state.ts';
 
 /** Tells a server that catches up after its start from one that its cluster depends on. */
-export class Rejoin {
+export class PauseRule {
   /** The first commit index that a leader reported. The cluster reached it without this process. */
   #missedIndex: number | null = null;
 
