@@ -4,7 +4,7 @@ import { ComponentLogger } from '../internal/log/component-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { DEFAULT_MAX_COMMAND_BYTES, defaultConfig } from './config.ts';
 import type { Configuration, ServerID } from './configuration.ts';
-import { isUnchecked } from './core/membership/first-contact.ts';
+import { awaitsCheck } from './core/membership/first-contact.ts';
 import type { StateSource } from './durable/open-state.ts';
 import { ErrRaftShutdown } from './errors.ts';
 import type { EntryFuture } from './future.ts';
@@ -33,7 +33,7 @@ export interface NodeAccess extends StateSource {
   /** True if `id` is among the servers that were most recently removed. */
   wasRemoved(id: ServerID): boolean;
   /** True if `id` is a nonvoter that gets no entries, because no leader has accepted its data yet. */
-  isUnchecked(id: ServerID): boolean;
+  awaitsCheck(id: ServerID): boolean;
   /** True if this server started empty, and no leader has caught it up or readmitted it yet. */
   isNew(): boolean;
   /** Called when `shutdown()` may transfer the leadership. The transfer waits for its result. */
@@ -68,7 +68,7 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
     appendedBytes: () => runner.entries.size.bytes,
     isBacklogged: () => runner.requests.isBacklogged,
     wasRemoved: (id) => runner.node.formerMembers.get(id) !== undefined,
-    isUnchecked: (id) => isUnchecked(runner.node, id),
+    awaitsCheck: (id) => awaitsCheck(runner.node, id),
     isNew: () => runner.published.isNew,
     beforeHandover: null,
     filterLog(filter) {

@@ -42,7 +42,7 @@ export function checkTimeout(timeout: unknown): asserts timeout is number {
 }
 
 /** Returns the `unchecked` option; throws unless it is a boolean. */
-export function isUnchecked(options: unknown): boolean {
+export function skipsChecks(options: unknown): boolean {
   if (typeof options !== 'object' || options === null || !('unchecked' in options)) return false;
   const { unchecked = false } = options;
   return assertBoolean('unchecked', unchecked);

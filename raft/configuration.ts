@@ -113,7 +113,7 @@ export interface ConfigurationChange {
   /** If above 0, the change is rejected unless the latest configuration has this index. */
   readonly prevIndex: number;
   /** Skips the leader's checks on the new server and the remaining voters. No Go equivalent. */
-  readonly unchecked?: boolean;
+  readonly skipsChecks?: boolean;
 }
 
 /** Returns the server with this ID, if it is a member. */

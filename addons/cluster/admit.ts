@@ -49,7 +49,7 @@ export async function isJoined(local: LocalServer, request: JoinRequest): Promis
   if (!listsJoiner(local, request)) return false;
   const { id } = request.joiner;
   // Returning false would make the joiner ask for a change, which needs the admin permission.
-  if (local.raft.access.isUnchecked(id)) {
+  if (local.raft.access.awaitsCheck(id)) {
     throw notReady(`the leader has not accepted the data of ${id}; its log says why`);
   }
   if (emptiedVoters.includes(id)) throw notReady(`${id} has lost its data, and is catching up`);

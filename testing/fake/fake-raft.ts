@@ -18,10 +18,10 @@ import {
   checkChange,
   checkComponents,
   copyConfiguration,
-  isUnchecked,
   parseLogInput,
   parseRestoreMeta,
   shouldTransferLeadership,
+  skipsChecks,
 } from '../../raft/arguments.ts';
 import {
   defaultConfig,
@@ -581,7 +581,13 @@ export class FakeRaft implements RaftNode {
     prevIndex: number,
     timeout: Timeout,
   ): IndexFuture<void> {
-    const change = { command, serverID, serverAddress, prevIndex, unchecked: isUnchecked(timeout) };
+    const change = {
+      command,
+      serverID,
+      serverAddress,
+      prevIndex,
+      skipsChecks: skipsChecks(timeout),
+    };
     checkChange(change);
     const { signal } = parseTimeout(timeout, 'unchecked');
     return this.#submit<void>(signal, (future) => this.#appendConfiguration(change, future));

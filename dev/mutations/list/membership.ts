@@ -34,8 +34,8 @@ export const membershipMutants: readonly Mutant[] = [
     // Breaks invariant 39: only a sole voter commits a change alone
     title: 'a leader commits an unchecked change alone despite other voters',
     file: 'raft/core/membership/membership.ts',
-    find: 'change.unchecked === true && !hasOtherVoter(node)',
-    replace: 'change.unchecked === true',
+    find: 'change.skipsChecks === true && !hasOtherVoter(node)',
+    replace: 'change.skipsChecks === true',
     search: 'raft',
     test: 'raft/test/membership/unchecked-join.test.ts',
   },

@@ -126,7 +126,7 @@ describe('pickServer', () => {
 
   it('skips a server with no replicated entries even if its next index is high', () => {
     const node = stableLeader();
-    const fields = { serverID: 'd', serverAddress: 'd:1', prevIndex: 0, unchecked: true };
+    const fields = { serverID: 'd', serverAddress: 'd:1', prevIndex: 0, skipsChecks: true };
     const change = { command: ConfigurationChangeCommand.AddVoter, ...fields };
     step(node, { kind: 'changeConfiguration', change, requestID: 1 });
     expect(peerOf(node, 'd').nextIndex).toBe(4);

@@ -56,14 +56,14 @@ describe('an unchecked nonvoter', () => {
     ['demotion', Command.DemoteVoter],
   ])('gets no entries from a forced %s', (_, command) => {
     const { node } = withUnchecked();
-    const out = change(node, 'd', { command, serverAddress: '', unchecked: true });
+    const out = change(node, 'd', { command, serverAddress: '', skipsChecks: true });
     expect([sendsTo(out, 'd'), node.known.unchecked]).toEqual([false, ['d']]);
   });
 
   it('gets entries at once if it is promoted while its check is being recorded', () => {
     const { node, probe } = withUnchecked();
     const checked = respondToProbe(node, probe);
-    const promoted = change(node, 'd', { unchecked: true });
+    const promoted = change(node, 'd', { skipsChecks: true });
     runMainLoop(node, checked);
     expect([sendsTo(promoted, 'd'), peerOf(node, 'd').hold]).toEqual([true, null]);
   });
@@ -126,7 +126,7 @@ it.each(['', CLUSTER])('holds back entries until an addition commits (cluster: %
 it('holds back the entries of a voter whose addition a sole voter commits alone', () => {
   const { node } = newLeader({ servers: voters('a') });
   runPosted(node, markAppended(node, 2));
-  expect(sendsTo(change(node, 'd', { unchecked: true }), 'd')).toBe(false);
+  expect(sendsTo(change(node, 'd', { skipsChecks: true }), 'd')).toBe(false);
   runPosted(node, markAppended(node, 3));
   expect(sendsTo(commitTimer(node, 'd'), 'd')).toBe(true);
 });

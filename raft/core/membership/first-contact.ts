@@ -35,7 +35,7 @@ const { AddNonvoter, AddVoter } = ConfigurationChangeCommand;
  * Returns true if no leader has checked this nonvoter's data yet. The list names a voter only if it
  * is outdated, as after a rollback to a release without it, and a quorum may need that voter.
  */
-export function isUnchecked({ known, configurations }: NodeState, id: ServerID): boolean {
+export function awaitsCheck({ known, configurations }: NodeState, id: ServerID): boolean {
   return known.unchecked?.includes(id) === true && !hasVote(configurations.latest, id);
 }
 
@@ -46,11 +46,11 @@ const without = (ids: readonly ServerID[] | undefined, id: ServerID): ServerID[]
 export function trackChange(
   node: NodeState,
   { catchUps, peers }: Leadership,
-  { command, serverID: id, serverAddress, unchecked = false }: ConfigurationChange,
+  { command, serverID: id, serverAddress, skipsChecks = false }: ConfigurationChange,
   out: Effects,
 ): void {
   // For a removal or a demotion, the option waives only the quorum check.
-  const isWaived = unchecked && (command === AddVoter || command === AddNonvoter);
+  const isWaived = skipsChecks && (command === AddVoter || command === AddNonvoter);
   const catchUp = catchUps.get(id);
   const peer = peers.get(id);
   // Only its cluster ID can identify a nonvoter at a new address.
@@ -60,7 +60,7 @@ export function trackChange(
     peer.server.address !== serverAddress &&
     !hasVote(node.configurations.latest, id);
   const mustCheck =
-    !isWaived && (catchUp === undefined ? hasMoved || isUnchecked(node, id) : !catchUp.hasReplied);
+    !isWaived && (catchUp === undefined ? hasMoved || awaitsCheck(node, id) : !catchUp.hasReplied);
   const others = without(node.known.unchecked, id);
   updateKnown(node, { unchecked: unlessEmpty(mustCheck ? [...others, id].sort() : others) }, out);
   if (peer === undefined) return;
@@ -90,11 +90,11 @@ export function forgetFinishedJoins(node: NodeState, out: Effects): void {
   const isMember = (id: ServerID): boolean =>
     inConfiguration(latest, id) || inConfiguration(committed, id);
   const hasJoined = (id: ServerID): boolean =>
-    inConfiguration(committed, id) && !isUnchecked(node, id);
+    inConfiguration(committed, id) && !awaitsCheck(node, id);
   updateKnown(
     node,
     {
-      unchecked: unlessEmpty(unchecked?.filter((id) => isMember(id) && isUnchecked(node, id))),
+      unchecked: unlessEmpty(unchecked?.filter((id) => isMember(id) && awaitsCheck(node, id))),
       joining: unlessEmpty(joining?.filter((id) => !hasJoined(id))),
       leftOut: withoutLeftOut(leftOut, hasJoined),
     },

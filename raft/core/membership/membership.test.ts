@@ -58,7 +58,7 @@ function change(node: NodeState, command: Command, id: string, more: object = {}
     serverID: id,
     serverAddress,
     prevIndex: 0,
-    unchecked: true,
+    skipsChecks: true,
     ...more,
   };
   return step(node, { kind: 'changeConfiguration', change: requested, requestID: REQUEST_ID });

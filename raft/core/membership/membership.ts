@@ -23,7 +23,7 @@ import { drainReplication, replicate, returnToProbe } from '../replication/repli
 import { type CatchUp, type Leadership, Progress, type RequestID } from '../state-parts.ts';
 import { configurationProposal } from './configuration-entries.ts';
 import { listIfIntact } from './emptied-voters.ts';
-import { holdUntilAdded, isUnchecked, trackChange } from './first-contact.ts';
+import { awaitsCheck, holdUntilAdded, trackChange } from './first-contact.ts';
 import {
   catchUpOf,
   finishCatchUp,
@@ -177,7 +177,7 @@ function changeConfiguration(
   const proposal = configurationProposal(next, node.self, node.config.protocolVersion < 2);
   // As in Go, a sole voter does not wait for the voter that it adds, which may not be serving yet.
   // It cannot remove or demote itself, because a configuration needs a voter.
-  const commitsAlone = change.unchecked === true && !hasOtherVoter(node);
+  const commitsAlone = change.skipsChecks === true && !hasOtherVoter(node);
   const index = dispatch(node, leadership, [proposal], now, out);
   if (commitsAlone) leadership.commitment.commitAlone(node.self.id, index);
   if (requestIDs.length > 0) out.push({ kind: 'bindEntry', requestIDs, index });
@@ -284,7 +284,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
       const peer =
         adoptCatchUpPeer(leadership, server) ??
         new Progress(leadership, server, lastIndexOf(node) + 1, now.ms);
-      if (isUnchecked(node, server.id)) peer.hold = 'unchecked';
+      if (awaitsCheck(node, server.id)) peer.hold = 'unchecked';
       holdUntilAdded(node, peer, out);
       leadership.peers.set(server.id, peer);
       out.push({

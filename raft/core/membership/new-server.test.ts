@@ -250,7 +250,7 @@ describe('a new voter', () => {
 
   it('is added immediately with unchecked, as in Go', () => {
     const node = establishedLeader();
-    change(node, 'd', { unchecked: true });
+    change(node, 'd', { skipsChecks: true });
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
   });
 });
@@ -260,7 +260,7 @@ describe('while a new voter catches up', () => {
     const node = establishedLeader();
     const probe = add(node, 'd', { prevIndex: 1 });
     const ready = ackEntries(node, respondToProbe(node, probe));
-    const out = change(node, 'c', { command: Command.RemoveServer, unchecked: true });
+    const out = change(node, 'c', { command: Command.RemoveServer, skipsChecks: true });
     expect(singleEffect(out, 'bindEntry').index).toBe(3);
     // The removal is not committed yet, so the next reply retries.
     expect(runMainLoop(node, ready).list).toEqual([]);

@@ -85,7 +85,7 @@ describe('adding a server that has a newer term', () => {
   it('fails without an election while another change is uncommitted', () => {
     const node = leader();
     const probe = add(node, 'd');
-    change(node, 'e', { unchecked: true });
+    change(node, 'e', { skipsChecks: true });
     const out = runMainLoop(node, respondToProbe(node, probe, NEWER));
     expect(singleEffect(out, 'fail').error).toMatchObject({ code: 'ERR_SERVER_NOT_READY' });
     expect([node.configurations.latestIndex, leadershipOf(node).isResigning]).toEqual([3, false]);

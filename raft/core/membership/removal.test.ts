@@ -28,8 +28,8 @@ function leader(): NodeState {
 describe.each([Command.RemoveServer, Command.DemoteVoter])(
   'removing or demoting a voter (command %i)',
   (command) => {
-    const requestChange = (node: NodeState, serverID: string, unchecked = false): Effects => {
-      const change = { command, serverID, serverAddress: '', prevIndex: 0, unchecked };
+    const requestChange = (node: NodeState, serverID: string, skipsChecks = false): Effects => {
+      const change = { command, serverID, serverAddress: '', prevIndex: 0, skipsChecks };
       return step(node, { kind: 'changeConfiguration', change, requestID: 5 });
     };
     const isVoter = (node: NodeState, id: string): boolean =>

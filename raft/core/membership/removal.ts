@@ -20,8 +20,8 @@ const { DemoteVoter, RemoveServer } = ConfigurationChangeCommand;
  * without a live majority of the remaining voters it could be neither committed nor undone.
  */
 export function needsQuorumCheck(node: NodeState, change: ConfigurationChange): boolean {
-  const { command, serverID, unchecked = false } = change;
-  if (unchecked || (command !== RemoveServer && command !== DemoteVoter)) return false;
+  const { command, serverID, skipsChecks = false } = change;
+  if (skipsChecks || (command !== RemoveServer && command !== DemoteVoter)) return false;
   return hasVote(node.configurations.latest, serverID);
 }
 

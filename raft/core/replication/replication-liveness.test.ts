@@ -188,7 +188,7 @@ class ReplicationModel {
     if (!acceptsConfigurationChange(this.node)) return;
     this.#moves += 1;
     const to = { serverID: 'b', serverAddress: `b:${this.#moves + 1}`, prevIndex: 0 };
-    const change = { command: ConfigurationChangeCommand.AddVoter, ...to, unchecked: true };
+    const change = { command: ConfigurationChangeCommand.AddVoter, ...to, skipsChecks: true };
     this.main({ kind: 'changeConfiguration', change, requestID: 1 });
   }
 

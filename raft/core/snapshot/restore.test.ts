@@ -280,7 +280,7 @@ describe('user restore errors', () => {
 
   it('fails while a configuration change is uncommitted', () => {
     const node = leader();
-    const change = { serverID: 'd', serverAddress: 'd:1', prevIndex: 0, unchecked: true };
+    const change = { serverID: 'd', serverAddress: 'd:1', prevIndex: 0, skipsChecks: true };
     const command = ConfigurationChangeCommand.AddNonvoter;
     step(node, { kind: 'changeConfiguration', change: { command, ...change }, requestID: 1 });
     const { error } = singleEffect(restore(node), 'fail');

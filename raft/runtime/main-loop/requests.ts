@@ -4,7 +4,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { copyEntryData, pooledCopy } from '../../../internal/slab.ts';
 import { resolvesWithin } from '../../../internal/time/wait.ts';
 import { assertString } from '../../../internal/validators.ts';
-import { assertServerName, checkChange, isUnchecked } from '../../arguments.ts';
+import { assertServerName, checkChange, skipsChecks } from '../../arguments.ts';
 import { ErrLeadershipTransferInProgress } from '../../call-errors.ts';
 import { pickReloadable, type ReloadableConfig, validateConfig } from '../../config.ts';
 import {
@@ -117,7 +117,7 @@ export class Requests {
     timeout: Timeout | MembershipOptions,
     { minProtocolVersion }: { readonly minProtocolVersion: number },
   ): IndexFuture<void> {
-    const change = { ...requested, unchecked: isUnchecked(timeout) };
+    const change = { ...requested, skipsChecks: skipsChecks(timeout) };
     checkChange(change);
     const { timeoutMs, signal } = parseTimeout(timeout, 'unchecked');
     const { node, pendingReplies, post } = this.#context;
