@@ -43,7 +43,7 @@ export function endLeadership(node: NodeState, now: Now, out: Effects): void {
   out.cancelTimer('lease');
   for (const catchUp of leadership.catchUps.values()) {
     // ErrNotLeader promises that nothing has changed.
-    const wasAdded = catchUp.peer.ignoreTermUntilIndex > 0;
+    const wasAdded = catchUp.peer.join.ignoreTermUntilIndex > 0;
     finishCatchUp(catchUp, wasAdded ? ErrLeadershipLost : ErrNotLeader, out);
   }
   if (leadership.removal !== null) out.fail(leadership.removal.requestID, ErrNotLeader);

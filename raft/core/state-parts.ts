@@ -6,7 +6,7 @@ import type {
   ServerAddress,
   ServerID,
 } from '../configuration.ts';
-import type { RPCHeader } from '../ports/messages.ts';
+import { JoinProgress, MarkProgress } from './progress-parts.ts';
 import { Tally } from './quorum.ts';
 import type { Commitment } from './replication/commitment.ts';
 
@@ -228,42 +228,10 @@ export class Progress {
   lastContactMs: number;
   /** True if the follower's last AppendEntries or heartbeat reply carried this cluster's ID. */
   hasClusterID = false;
-  /** True if the follower has caught up with this leader, and so has dropped its mark. */
-  isIntact = false;
-  /**
-   * The entry that the other voters must commit before this emptied voter counts again, or 0.
-   * Infinity until the next reply if the leader must choose a new entry.
-   */
-  readmitIndex = 0;
-  /** The round at the last unmarked reply or, for an emptied voter, at the first marked one. */
-  markRound = 0;
-  /** True if the transport drops this follower's mark. Its lists then leave it out. */
-  hidesMark = false;
-  /** The header with the lists that this follower is being sent, and the round when that began. */
-  sentLists: { readonly header: RPCHeader; readonly round: number } | null = null;
-  /** The round of the latest accepted request that was not a heartbeat. */
-  acceptedRound = 0;
-  /** True if the latest reply may come from an emptied voter, and so counts toward no quorum. */
-  isDiscounted = false;
   /** The newest round that this follower has confirmed. */
   confirmedRound = 0;
-  /**
-   * Set while the server is not a member yet: the leader first checks its identity, then sends the
-   * log (`membership/new-server.ts`). Its replies do not count toward a quorum.
-   */
-  joining: 'verifying' | 'catching-up' | null = null;
-  /**
-   * The configuration entry that added this server although it has a newer term, or 0. That term
-   * does not depose the leader until the entry is committed.
-   */
-  ignoreTermUntilIndex = 0;
-  /**
-   * Why the server gets no entries yet (`membership/first-contact.ts`): its data is unchecked, the
-   * result is being recorded, or the entry at this index must commit first. Null otherwise.
-   */
-  hold: 'unchecked' | 'recording' | number | null = null;
-  /** The round at which the server's address last changed. */
-  movedRound = 0;
+  readonly join = new JoinProgress();
+  readonly mark = new MarkProgress();
   /** The last entry to send to a removed server, so that it learns of its removal. */
   lastIndexToSend = Number.MAX_SAFE_INTEGER;
   /** True when replication to this server has ended. */

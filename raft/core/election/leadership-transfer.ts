@@ -44,7 +44,7 @@ export function pickServer(
     .filter(({ id }) => !tried.includes(id))
     .map(({ id }) => leadership.peers.get(id))
     .filter((peer) => peer !== undefined)
-    .filter(({ readmitIndex }) => readmitIndex === 0);
+    .filter(({ mark }) => mark.readmission === null);
   const { leaderLeaseTimeoutMs } = node.config;
   const responsive = peers.filter(
     ({ lastContactMs, backingOff }) =>
@@ -126,7 +126,7 @@ export function maybeSendTimeoutNow(
   const { transfer } = peer.leadership;
   if (transfer === null || transfer.id !== peer.server.id) return;
   if (transfer.phase !== 'catching-up' || peer.matchIndex < lastIndexOf(node)) return;
-  if (round <= transfer.round || peer.isDiscounted) return;
+  if (round <= transfer.round || peer.mark.isDiscounted) return;
   transfer.phase = 'timeout-now-sent';
   // Restart the timeout. Go does not wait for the target's reply before it sends TimeoutNow, so
   // that wait must not use up the time allowed for TimeoutNow.

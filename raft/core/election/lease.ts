@@ -41,7 +41,7 @@ export const onLeaseTimeout: PeerHandler<'leaseTimer'> = (node, timer, out) => {
       continue;
     }
     const peer = leadership.peers.get(id);
-    if (peer === undefined || peer.readmitIndex > 0) continue;
+    if (peer === undefined || peer.mark.readmission !== null) continue;
     const silenceMs = nowMs - peer.lastContactMs;
     out.recordMetric('raft.leader.lastContact', silenceMs);
     if (silenceMs <= leaseMs) {

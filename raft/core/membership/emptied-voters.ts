@@ -12,6 +12,7 @@ import { hasVote, type ServerID } from '../../configuration.ts';
 import type { AppendEntriesRequest, RPCHeader, WithRPCHeader } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
+import type { Readmission } from '../progress-parts.ts';
 import type { Progress } from '../state-parts.ts';
 import { newerLeftOut } from '../validate/left-out.ts';
 import { decodeLists, encodeLists, type KnownServers, NO_LISTS } from './known-servers.ts';
@@ -145,7 +146,7 @@ export function listIfIntact(node: NodeState, peer: Progress, out: Effects): voi
   const { id } = peer.server;
   // The ID of a removed server may have been reused by now.
   if (node.leadership !== peer.leadership || peer.removedFromConfiguration) return;
-  if (peer.isIntact && hasVote(node.configurations.latest, id)) {
+  if (peer.mark.isIntact && hasVote(node.configurations.latest, id)) {
     updateKnown(node, { voters: votersWith(node, [id]) }, out);
   }
 }
@@ -153,6 +154,12 @@ export function listIfIntact(node: NodeState, peer: Progress, out: Effects): voi
 /** Drops the servers whose removal or demotion this leader has committed. */
 export function unlistFormerVoters(node: NodeState, out: Effects): void {
   updateKnown(node, { voters: votersWith(node, []) }, out);
+}
+
+/** Returns true once the other voters have committed the no-op for a readmission. */
+export function isCommitted(readmission: Readmission | null, commitIndex: number): boolean {
+  const noopIndex = readmission?.noopIndex ?? null;
+  return noopIndex !== null && noopIndex <= commitIndex;
 }
 
 /**
@@ -170,18 +177,20 @@ export function appendHeader(
   lastIndex: number,
 ): RPCHeader {
   const { self } = node;
-  const readmits = commitIndex >= peer.readmitIndex && lastIndex >= commitIndex;
-  if (peer.readmitIndex > 0 ? readmits : peer.hidesMark) {
+  const { readmission, isHidden } = peer.mark;
+  const readmits = isCommitted(readmission, commitIndex) && lastIndex >= commitIndex;
+  if (readmission === null ? isHidden : readmits) {
     return headerWithout(node, peer.server.id);
   }
   if (node.leaderHeader?.base !== self.header) {
     node.leaderHeader = { base: self.header, header: headerWithout(node, null) };
   }
   const { header } = node.leaderHeader;
-  if (peer.sentLists?.header !== header) peer.sentLists = { header, round: peer.leadership.round };
+  if (peer.mark.sentLists?.header !== header)
+    peer.mark.sentLists = { header, round: peer.leadership.round };
   // A follower that restarts unnoticed would take a request without lists for a Go leader's.
-  const mayOmit = peer.isIntact && node.known.unchecked === undefined;
-  return mayOmit && peer.acceptedRound > peer.sentLists.round ? self.header : header;
+  const mayOmit = peer.mark.isIntact && node.known.unchecked === undefined;
+  return mayOmit && peer.mark.acceptedRound > peer.mark.sentLists.round ? self.header : header;
 }
 
 function headerWithout(

@@ -65,16 +65,16 @@ describe('an unchecked nonvoter', () => {
     const checked = respondToProbe(node, probe);
     const promoted = change(node, 'd', { skipsChecks: true });
     runMainLoop(node, checked);
-    expect([sendsTo(promoted, 'd'), peerOf(node, 'd').hold]).toEqual([true, null]);
+    expect([sendsTo(promoted, 'd'), peerOf(node, 'd').join.hold]).toEqual([true, null]);
   });
 
   it('does not pass the check of a new address with a reply from the old one', () => {
     const { node, probe } = withUnchecked();
     change(node, 'd', { command: Command.AddNonvoter, serverAddress: 'new:1' });
     const late = respondToProbe(node, probe);
-    expect(peerOf(node, 'd').hold).toBe('unchecked');
+    expect(peerOf(node, 'd').join.hold?.until).toBe('checked');
     respondToProbe(node, singleEffect(late, 'sendHeartbeat'));
-    expect(peerOf(node, 'd').hold).toBe('recording');
+    expect(peerOf(node, 'd').join.hold?.until).toBe('recorded');
   });
 
   it('stays checked on a follower that gets an older request late', () => {
@@ -104,7 +104,7 @@ describe('an unchecked nonvoter', () => {
 
   it('is replicated to as a voter, if the list is older than its promotion', () => {
     const { node } = newLeader({ servers: voters('a', 'b'), known: { unchecked: ['b'] } });
-    expect(peerOf(node, 'b').hold).toBeNull();
+    expect(peerOf(node, 'b').join.hold).toBeNull();
     commitWith(node, 'b', 2);
     expect(node.known.unchecked).toBeUndefined();
   });

@@ -64,9 +64,9 @@ export function trackChange(
   const others = without(node.known.unchecked, id);
   updateKnown(node, { unchecked: unlessEmpty(mustCheck ? [...others, id].sort() : others) }, out);
   if (peer === undefined) return;
-  if (mustCheck) peer.hold = 'unchecked';
+  if (mustCheck) peer.join.hold = { until: 'checked' };
   // A voter must not wait for a commit that may need it.
-  else if (peer.hold === 'unchecked' || command === AddVoter) peer.hold = null;
+  else if (peer.join.hold?.until === 'checked' || command === AddVoter) peer.join.hold = null;
 }
 
 /**
@@ -76,10 +76,10 @@ export function trackChange(
 export function holdUntilAdded(node: NodeState, peer: Progress, out: Effects): void {
   const { latest, latestIndex, committed } = node.configurations;
   const { id } = peer.server;
-  if (peer.hold !== null || inConfiguration(committed, id)) return;
+  if (peer.join.hold !== null || inConfiguration(committed, id)) return;
   // A voter must not wait for a commit that may need it.
   if (hasVote(latest, id) && peer.leadership.commitment.soleVoterIndex < latestIndex) return;
-  peer.hold = latestIndex;
+  peer.join.hold = { until: 'committed', index: latestIndex };
   out.setPeerTimer(peer, 'commit', 0);
 }
 
@@ -119,7 +119,7 @@ export function checkFirstContact(
   }
   // Any leader can recognize a server that has the cluster ID.
   const isRecognizable = isFromThisCluster(node, reply) && !isLeftOut(node, id);
-  peer.hold = isRecognizable ? null : 'recording';
+  peer.join.hold = isRecognizable ? null : { until: 'recorded' };
   peer.mustSend = true;
   out.push({ kind: 'post', input: { kind: 'peerChecked', peer } });
   return null;
@@ -131,14 +131,16 @@ export function recordJoin(node: NodeState, peer: Progress, out: Effects): void 
   const isRecorded =
     node.known.joining?.includes(id) || inConfiguration(node.configurations.latest, id);
   if (!isLeftOut(node, id) && (node.clusterID !== '' || isRecorded)) return;
-  peer.hold = 'recording';
+  peer.join.hold = { until: 'recorded' };
   out.push({ kind: 'post', input: { kind: 'peerChecked', peer } });
 }
 
 /** Records that a server has passed its check. Its replication starts once a later entry commits. */
 export const onPeerChecked: Handler<'peerChecked'> = (node, { peer }, _now, out) => {
-  const { leadership, server, joining: phase } = peer;
-  if (node.leadership !== leadership || peer.hasEnded || peer.hold === 'unchecked') return;
+  const { leadership, server } = peer;
+  const { phase } = peer.join;
+  if (node.leadership !== leadership || peer.hasEnded || peer.join.hold?.until === 'checked')
+    return;
   const { unchecked, joining = [], leftOut } = node.known;
   const isJoining = phase !== null && node.clusterID === '';
   updateKnown(
@@ -152,8 +154,8 @@ export const onPeerChecked: Handler<'peerChecked'> = (node, { peer }, _now, out)
     },
     out,
   );
-  if (peer.hold === 'recording') {
-    peer.hold = lastIndexOf(node) + 1;
+  if (peer.join.hold?.until === 'recorded') {
+    peer.join.hold = { until: 'committed', index: lastIndexOf(node) + 1 };
     requestNoop(leadership, out);
   }
   // The timer repeats until the entries may be sent.

@@ -39,7 +39,7 @@ export function joinRejectionReason(
 ): string | null {
   if (reply === undefined) {
     const isFinal = NON_RETRYABLE_ERRORS.has(codeOf(error));
-    return isFinal && input.peer.joining === 'verifying' ? error.message : null;
+    return isFinal && input.peer.join.phase === 'verifying' ? error.message : null;
   }
   const { acknowledged } = catchUp;
   if (reply.term > input.peer.leadership.term && !mayHaveNewerTerm(node, catchUp, reply)) {
@@ -49,12 +49,12 @@ export function joinRejectionReason(
     );
   }
   if (acknowledged !== null) {
-    return input.peer.joining === 'verifying'
+    return input.peer.join.phase === 'verifying'
       ? dataLossReason(node, catchUp, acknowledged, reply)
       : null;
   }
   if (reply.kind !== 'AppendEntriesResponse') return null;
-  const isVerifying = input.peer.joining === 'verifying';
+  const isVerifying = input.peer.join.phase === 'verifying';
   // A former member may have entries that were never committed.
   if (isFromThisCluster(node, reply))
     return isVerifying ? unknownDataReason(node, input.peer, reply) : null;

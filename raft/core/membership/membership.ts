@@ -188,7 +188,7 @@ function changeConfiguration(
   const changed = leadership.peers.get(change.serverID);
   if (changed !== undefined) {
     // Without a catch-up at the same address, the server may have been emptied since its last reply.
-    if (catchUpOf(changed) === undefined) changed.isIntact = false;
+    if (catchUpOf(changed) === undefined) changed.mark.isIntact = false;
     // The requests that carry this entry then also list the new voter.
     listIfIntact(node, changed, out);
   }
@@ -250,7 +250,7 @@ function addWithNewerTerm(node: NodeState, catchUp: CatchUp, now: Now, out: Effe
   const requestIDs = mustPromote ? [] : [...requests.keys()];
   changeConfiguration(node, leadership, asNonvoter, next, requestIDs, now, out);
   const peer = leadership.peers.get(change.serverID);
-  if (peer !== undefined) peer.ignoreTermUntilIndex = node.configurations.latestIndex;
+  if (peer !== undefined) peer.join.ignoreTermUntilIndex = node.configurations.latestIndex;
   // The requests stay open, and normally fail when the leader steps down.
   if (mustPromote) startCatchUp(node, leadership, change, requests, now, out);
 }
@@ -284,7 +284,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
       const peer =
         adoptCatchUpPeer(leadership, server) ??
         new Progress(leadership, server, lastIndexOf(node) + 1, now.ms);
-      if (awaitsCheck(node, server.id)) peer.hold = 'unchecked';
+      if (awaitsCheck(node, server.id)) peer.join.hold = { until: 'checked' };
       holdUntilAdded(node, peer, out);
       leadership.peers.set(server.id, peer);
       out.push({
@@ -298,7 +298,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
       node.logger.info({ peer: server.id }, 'updating peer');
       returnToProbe(known, out);
       known.mustSend = true;
-      known.movedRound = leadership.round;
+      known.join.movedRound = leadership.round;
     }
     known.server = server;
   }
@@ -342,8 +342,9 @@ export const onAppendNoop: Handler<'appendNoop'> = (node, input, now, out) => {
 /** Takes over the replication state used to catch this server up, if any. */
 function adoptCatchUpPeer(leadership: Leadership, server: Server): Progress | undefined {
   const peer = leadership.catchUps.get(server.id)?.peer;
-  if (peer?.joining !== 'catching-up' || peer.server.address !== server.address) return undefined;
-  peer.joining = null;
+  if (peer?.join.phase !== 'catching-up' || peer.server.address !== server.address)
+    return undefined;
+  peer.join.phase = null;
   peer.server = server;
   peer.confirmedRound = 0;
   return peer;

@@ -159,8 +159,8 @@ describe('a new voter', () => {
     const node = establishedLeader();
     node.clusterID = '';
     leadershipOf(node).abortedCatchUps.set('d', 1);
-    const rpcHeader = { ...headerOf('d'), clusterID: utf8('0123456789abcdef') };
-    const refused = respondToProbe(node, add(node, 'd'), { rpcHeader, lastLog: 2, term: 2 });
+    const reply = { clusterID: '0123456789abcdef', lastLog: 2, term: 2 };
+    const refused = respondToProbe(node, add(node, 'd'), reply);
     expect(runMainLoop(node, refused).list.at(-1)).toEqual(failure(/expected an empty server/));
   });
 

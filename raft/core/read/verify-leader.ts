@@ -62,7 +62,7 @@ export function confirmLeadership(
 
 /** Records a follower's acknowledgment of `round`, which may complete reads or a removal. */
 export function confirmRound(node: NodeState, peer: Progress, round: number, out: Effects): void {
-  if (round <= peer.confirmedRound || peer.isDiscounted) return;
+  if (round <= peer.confirmedRound || peer.mark.isDiscounted) return;
   const { removal } = peer.leadership;
   if (removal !== null && peer.confirmedRound <= removal.round && round > removal.round) {
     out.push({ kind: 'post', input: { kind: 'decideRemoval', removal } });

@@ -18,15 +18,15 @@ export function sendHeartbeat(node: NodeState, peer: Progress, out: Effects): vo
   peer.heartbeatInFlight = true;
   peer.heartbeatPending = false;
   peer.leadership.round += 1;
-  const isProbe = peer.joining === 'verifying' || peer.hold === 'unchecked';
+  const isProbe = peer.join.phase === 'verifying' || peer.join.hold?.until === 'checked';
   const request = isProbe ? identityRequest(node, peer) : heartbeat(node, peer);
   out.push({ kind: 'sendHeartbeat', peer, round: peer.leadership.round, request });
 }
 
-function heartbeat(node: NodeState, { leadership, isIntact }: Progress): AppendEntriesRequest {
+function heartbeat(node: NodeState, { leadership, mark }: Progress): AppendEntriesRequest {
   const { self } = node;
   const { term, announcesRestore: restoring } = leadership;
-  const rpcHeader = isIntact ? self.header : recoveredHeader(node);
+  const rpcHeader = mark.isIntact ? self.header : recoveredHeader(node);
   const leader = self.encodePeer(self.id, self.address);
   return new AppendEntriesRequest({ rpcHeader, term, leader, restoring });
 }

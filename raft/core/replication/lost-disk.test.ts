@@ -114,7 +114,7 @@ describe('readmission of an emptied voter', () => {
   it('sees no loss in a marked reply to a request from before the voter caught up', () => {
     const { node, peer, early } = listed();
     expect(kindsOf(heartbeatReplied(node, early, marked))).not.toContain('post');
-    expect([peer.readmitIndex, [...node.emptiedVoters]]).toEqual([0, []]);
+    expect([peer.mark.readmission, [...node.emptiedVoters]]).toEqual([null, []]);
   });
 });
 

@@ -12,7 +12,7 @@ type PeerReply = InputOf<'heartbeatReply' | 'appendReply' | 'snapshotReply'>;
 
 /**
  * Decides whether a reply counts (invariant 41: an emptied voter counts only after readmission).
- * Only a reply to a request that was sent after `markRound` changes what the leader believes, since
+ * Only a reply to a request that was sent after `mark.round` changes what the leader believes, since
  * an earlier reply may be stale.
  */
 export function checkMark(
@@ -24,19 +24,19 @@ export function checkMark(
   const { peer, round } = sent;
   const { leadership, server } = peer;
   const isMarked = reply.getRPCHeader().isNew === true;
-  const isFresh = round > peer.markRound;
+  const isFresh = round > peer.mark.round;
   // A server that is not a member yet may merely have a copy of a voter's ID.
-  const showsLoss = isMarked && peer.joining === null && isEmptied(node, server.id, reply);
-  if (isMarked && isFresh) peer.isIntact = false;
+  const showsLoss = isMarked && peer.join.phase === null && isEmptied(node, server.id, reply);
+  if (isMarked && isFresh) peer.mark.isIntact = false;
   if (showsLoss) {
-    if (isFresh || peer.readmitIndex > 0) awaitReadmission(node, sent, out);
-  } else if (peer.readmitIndex > 0 && isFresh) {
-    peer.readmitIndex = 0;
+    if (isFresh || peer.mark.readmission !== null) awaitReadmission(node, sent, out);
+  } else if (peer.mark.readmission !== null && isFresh) {
+    peer.mark.readmission = null;
     node.logger.info({ voter: server.id }, 'readmitted a voter that had lost its data');
   }
-  if (!isMarked && peer.readmitIndex === 0) peer.markRound = leadership.round;
-  peer.isDiscounted = showsLoss || peer.readmitIndex > 0;
-  if (node.emptiedVoters.size > 0 && !peer.isDiscounted && peer.joining === null) {
+  if (!isMarked && peer.mark.readmission === null) peer.mark.round = leadership.round;
+  peer.mark.isDiscounted = showsLoss || peer.mark.readmission !== null;
+  if (node.emptiedVoters.size > 0 && !peer.mark.isDiscounted && peer.join.phase === null) {
     node.emptiedVoters.delete(server.id);
   }
 }
@@ -45,14 +45,14 @@ export function checkMark(
 function awaitReadmission(node: NodeState, sent: PeerReply, out: Effects): void {
   const { peer } = sent;
   const { leadership, server } = peer;
-  if (peer.readmitIndex === 0) {
+  if (peer.mark.readmission === null) {
     reportEmptied(node, server.id, sent.receivedAtMs);
     leadership.commitment.resetMatchIndex(server.id);
-    peer.markRound = leadership.round;
+    peer.mark.round = leadership.round;
   }
-  if (peer.readmitIndex === 0 || peer.readmitIndex === Number.POSITIVE_INFINITY) {
-    peer.readmitIndex = lastIndexOf(node) + 1;
-  } else if (sent.kind !== 'heartbeatReply' || lastIndexOf(node) >= peer.readmitIndex) return;
+  const noopIndex = peer.mark.readmission?.noopIndex ?? null;
+  if (noopIndex === null) peer.mark.readmission = { noopIndex: lastIndexOf(node) + 1 };
+  else if (sent.kind !== 'heartbeatReply' || lastIndexOf(node) >= noopIndex) return;
   // Each heartbeat asks again, because a restore or a transfer may keep the leader from appending.
   requestNoop(leadership, out);
 }
@@ -63,7 +63,7 @@ function awaitReadmission(node: NodeState, sent: PeerReply, out: Effects): void 
  */
 export function detectHiddenMark(peer: Progress, reply: AppendEntriesResponse): void {
   if (reply.success && reply.noRetryBackoff && reply.rpcHeader.isNew !== true)
-    peer.hidesMark = true;
+    peer.mark.isHidden = true;
 }
 
 /**
@@ -77,9 +77,9 @@ export function checkIntact(
   out: Effects,
 ) {
   const { peer, prevIndex, count, commitIndex } = sent;
-  if (peer.isIntact || peer.isDiscounted || reply.getRPCHeader().isNew === true) return;
+  if (peer.mark.isIntact || peer.mark.isDiscounted || reply.getRPCHeader().isNew === true) return;
   if (prevIndex + count < Math.max(commitIndex, peer.leadership.commitment.startIndex)) return;
-  peer.isIntact = true;
+  peer.mark.isIntact = true;
   const { id } = peer.server;
   if (node.known.voters.includes(id) || !hasVote(node.configurations.latest, id)) return;
   out.push({ kind: 'post', input: { kind: 'peerIntact', peer } });
@@ -101,7 +101,7 @@ export function detectFollowerDataLoss(
 ): boolean {
   const { matchIndex, server } = peer;
   if (lastLog >= matchIndex || round <= peer.matchRound) return false;
-  if (!peer.isDiscounted) {
+  if (!peer.mark.isDiscounted) {
     node.logger.error(
       { peer: server.id, address: server.address, acknowledged: matchIndex, 'last-index': lastLog },
       'a follower has lost acknowledged entries (disk wiped or rolled back), and is sent them ' +

@@ -1,6 +1,7 @@
 import { backoffMs } from '../../../internal/time/backoff.ts';
 import type { Effects } from '../effect.ts';
 import type { PeerHandler } from '../handler.ts';
+import { isCommitted } from '../membership/emptied-voters.ts';
 import { lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { Leadership, Progress } from '../state-parts.ts';
 import { FAILURE_WAIT_MS, MAX_FAILURE_SCALE, randomTimeoutMs } from '../timers.ts';
@@ -20,7 +21,8 @@ export function drainReplication(
   peer.lastIndexToSend = lastIndex;
   peer.leadership.removedPeers.add(peer);
   out.setPeerTimer(peer, 'nextHeartbeat', null);
-  if (peer.backingOff || peer.hold !== null || peer.state === 'snapshot') endReplication(peer, out);
+  if (peer.backingOff || peer.join.hold !== null || peer.state === 'snapshot')
+    endReplication(peer, out);
   else replicate(node, peer, out);
 }
 
@@ -67,16 +69,17 @@ export function endReplication(peer: Progress, out: Effects): void {
  */
 export function replicate(node: NodeState, peer: Progress, out: Effects, isIdle = false): void {
   if (peer.hasEnded || peer.sending || peer.backingOff || peer.state === 'snapshot') return;
-  if (peer.hold !== null) {
-    if (typeof peer.hold !== 'number' || node.commitIndex < peer.hold) return;
-    peer.hold = null;
+  const { hold } = peer.join;
+  if (hold !== null) {
+    if (hold.until !== 'committed' || node.commitIndex < hold.index) return;
+    peer.join.hold = null;
   }
   const pipelined = peer.state === 'pipeline' && peer.canPipeline;
   if (!pipelined && peer.inFlight > 0) return;
   if (peer.inFlight >= node.config.maxInFlight) return;
   // A server that is not a member yet gets only committed entries, so it never has to delete any.
   const lastIndex =
-    peer.joining === null ? Math.min(lastIndexOf(node), peer.lastIndexToSend) : node.commitIndex;
+    peer.join.phase === null ? Math.min(lastIndexOf(node), peer.lastIndexToSend) : node.commitIndex;
   const hasEntries = peer.sendIndex <= lastIndex;
   if (!hasEntries && !isIdle && !(peer.mustSend && peer.inFlight === 0)) return;
 
@@ -126,7 +129,7 @@ function sendSnapshot(node: NodeState, peer: Progress, out: Effects): void {
   returnToProbe(peer, out);
   // The member's empty replacement may have its address by now. It would install the snapshot, and
   // without a cluster ID its join would then be refused. The next heartbeat reply ends the backoff.
-  if (node.clusterID === '' && peer.joining === null && peer.heartbeatFailures > 0) {
+  if (node.clusterID === '' && peer.join.phase === null && peer.heartbeatFailures > 0) {
     return backOff(peer, out);
   }
   peer.state = 'snapshot';
@@ -140,10 +143,10 @@ function sendSnapshot(node: NodeState, peer: Progress, out: Effects): void {
 /** Ends pipelining: the next request starts after the last acknowledged entry. */
 export function returnToProbe(peer: Progress, out: Effects): void {
   // The voter may have been readmitted and emptied again, without a reply that showed it.
-  if (peer.readmitIndex > 0 && peer.readmitIndex <= peer.leadership.commitment.commitIndex) {
-    peer.readmitIndex = Number.POSITIVE_INFINITY;
+  if (isCommitted(peer.mark.readmission, peer.leadership.commitment.commitIndex)) {
+    peer.mark.readmission = { noopIndex: null };
   }
-  peer.sentLists = null;
+  peer.mark.sentLists = null;
   peer.epoch += 1;
   peer.inFlight = 0;
   peer.sending = false;

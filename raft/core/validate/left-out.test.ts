@@ -29,7 +29,7 @@ it.each(['heartbeat', 'probe'])('accepts the %s of a left-out server that has re
   const { node } = newLeader({ known: { leftOut: { ...leftOut, ids: [] } } });
   const peer = peerOf(node, 'b');
   peer.heartbeatInFlight = false;
-  if (kind === 'probe') peer.joining = 'verifying';
+  if (kind === 'probe') peer.join.phase = 'verifying';
   const out = stepPeerLoop(node, { kind: 'peerTimer', peer, timer: 'nextHeartbeat' });
   expect(leftOutError(survivor, 'a', singleEffect(out, 'sendHeartbeat').request)).toBeNull();
 });

@@ -82,7 +82,7 @@ export class PeerSenders {
   /** Reads the entries and sends them. */
   append(effect: SendAppend): void {
     const { first, last, pipelined, peer } = effect;
-    const isEager = this.#context.node.config.eagerCommit && pipelined && peer.joining === null;
+    const isEager = this.#context.node.config.eagerCommit && pipelined && peer.join.phase === null;
     if (isEager && first > last) this.#sendUnlessEntriesFollow(effect);
     else this.#readAndSend(effect);
   }

@@ -24,7 +24,7 @@ function setUp({
   const throttle = new Throttle(context, peer);
   const old = logOf(10, 1, NODE_LIMITS.requestBytes);
   peer.sendIndex = 11;
-  if (isJoining) peer.joining = 'catching-up';
+  if (isJoining) peer.join.phase = 'catching-up';
   let resumed = 0;
   const sendBurst = async (newBytes = growth): Promise<void> => {
     context.entries.append([inMemory ? old : logOf(1000, 1, newBytes)], 0);

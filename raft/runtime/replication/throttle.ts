@@ -120,7 +120,7 @@ export class Throttle {
   #canThrottle(): boolean {
     const { commitIndex } = this.#context.node;
     return (
-      this.#peer.joining === null &&
+      this.#peer.join.phase === null &&
       commitIndex > this.#commitIndex &&
       commitIndex >= this.#peer.sendIndex
     );
