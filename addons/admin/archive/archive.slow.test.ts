@@ -121,6 +121,23 @@ it.each(['0', 'x', 'g', 'L'])(
   },
 );
 
+it('reads an archive that was decompressed, and still detects damage to it', async () => {
+  const tar = gunzipSync(await buffer(archive()));
+  expect(await read(tar)).toEqual(expectedBackup);
+  const bytewise = streamOf(new Uint8Array(), ...Array.from(tar, (byte) => Uint8Array.of(byte)));
+  expect(await readArchive(bytewise, load)).toEqual(expectedBackup);
+  const changed = Buffer.from(tar.toString('latin1').replace('the state', 'The state'), 'latin1');
+  for (const bytes of [changed, tar.subarray(0, 1540), Buffer.from('<html>'), Buffer.alloc(0)]) {
+    await expect(read(bytes)).rejects.toMatchObject({ code: 'ERR_INVALID_BACKUP' });
+  }
+});
+
+it('propagates an error that precedes the first byte', async () => {
+  const error = new Error('ENOENT');
+  const missing = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) };
+  await expect(readArchive(missing, load)).rejects.toBe(error);
+});
+
 it('propagates a source error instead of reporting corruption', async () => {
   const error = new Error('EIO');
   async function* failing(): AsyncGenerator<Uint8Array> {

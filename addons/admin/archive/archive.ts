@@ -1,7 +1,8 @@
 /** The snapshot archive format of Consul and Nomad; see `docs/maintainers/formats.md`. */
 
 import { createHash, type Hash } from 'node:crypto';
-import { pipeline, Readable, type Transform } from 'node:stream';
+import { once } from 'node:events';
+import { PassThrough, pipeline, Readable, type Transform } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { ReadableStream } from 'node:stream/web';
 import { createGunzip, createGzip } from 'node:zlib';
@@ -45,6 +46,8 @@ const MAX_SMALL_FILE_BYTES = 1024 * 1024;
 const ZLIB_OPTIONS = { chunkSize: 1024 * 1024 };
 /** The fastest level. Backups can be larger than with the default, 6. */
 const GZIP_LEVEL = 1;
+/** The first byte of gzip data. A tar archive starts with a file name instead. */
+const GZIP_ID = 0x1f;
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
@@ -124,8 +127,9 @@ export async function readArchive<T>(
 ): Promise<T> {
   const { createTarDecoder } = await import('modern-tar');
   const compressed = Readable.from(tagSourceErrors(source), { objectMode: false });
+  const gunzip = (await isGzip(compressed)) ? createGunzip(ZLIB_OPTIONS) : new PassThrough();
   // An error in either stream reaches the reader of `tar`.
-  const tar = pipeline(compressed, createGunzip(ZLIB_OPTIONS), () => {});
+  const tar = pipeline(compressed, gunzip, () => {});
   try {
     const { readable: files, writable } = createTarDecoder({ strict: true });
     // `files` rejects with the same error.
@@ -136,6 +140,17 @@ export async function readArchive<T>(
   } finally {
     tar.destroy();
   }
+}
+
+/** Peeks at the first byte, because a browser or a backup tool may have decompressed the archive. */
+async function isGzip(stream: Readable): Promise<boolean> {
+  await once(stream, 'readable').catch((error: unknown) => {
+    throw error instanceof SourceError ? error.cause : error;
+  });
+  if (stream.readableLength === 0) throw invalidBackup('an empty file');
+  const first: Buffer = stream.read(1);
+  stream.unshift(first);
+  return first[0] === GZIP_ID;
 }
 
 /** Tar errors have no codes, so source errors are tagged and any other error means corruption. */
