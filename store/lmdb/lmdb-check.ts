@@ -38,8 +38,7 @@ const ROOT_KEYS = ['format', 'logs', 'stable'];
 
 const PAGE_ADVICE =
   `if a majority of the voters is healthy, run "${QUORATE} reset" on this server's data ` +
-  'directory, and give a Raft node a new ID ' +
-  '(see docs/operations/disaster-recovery.md#reset-a-server). ' +
+  'directory (see docs/operations/disaster-recovery.md#reset-a-server). ' +
   'Otherwise, copy the directory, and then start once with skipPageChecks ' +
   '(see docs/operations/disaster-recovery.md#start-without-page-checks)';
 
