@@ -12,12 +12,13 @@ export const MAX_SPARE_BUFFERS = 128;
  * would bring the next full garbage collection closer; see `internal/gc.ts`.
  */
 export class BlockBuffers {
-  readonly #spare: ArrayBufferLike[] = [];
+  /** Held weakly, so that a full garbage collection releases the memory once writes have stopped. */
+  #spare = new WeakRef<ArrayBufferLike[]>([]);
 
   /** Returns `size` bytes with arbitrary content. */
   take(size: number): Uint8Array {
     if (size < MIN_REUSED_BYTES || size > BUFFER_BYTES) return allocate(size);
-    return new Uint8Array(this.#spare.pop() ?? new ArrayBuffer(BUFFER_BYTES), 0, size);
+    return new Uint8Array(this.#spare.deref()?.pop() ?? new ArrayBuffer(BUFFER_BYTES), 0, size);
   }
 
   /**
@@ -26,6 +27,8 @@ export class BlockBuffers {
    */
   recycle({ buffer }: Uint8Array): void {
     if (buffer.byteLength !== BUFFER_BYTES) return;
-    if (this.#spare.length < MAX_SPARE_BUFFERS) this.#spare.push(buffer);
+    const spare = this.#spare.deref();
+    if (spare === undefined) this.#spare = new WeakRef([buffer]);
+    else if (spare.length < MAX_SPARE_BUFFERS) spare.push(buffer);
   }
 }

@@ -18,6 +18,9 @@ import { BlockLog } from './block-log.ts';
 import type { LMDBEnvironment } from './lmdb-environment.ts';
 import { encodeBatch, MAX_BLOCK_BYTES } from './log-block.ts';
 
+/** Shared by all stores, so that the spare memory does not grow with their number. */
+const buffers = new BlockBuffers();
+
 /**
  * A log and stable store backed by LMDB, which keeps the entries of a write in blocks. Writes run
  * in call order and are durable when they resolve. After a write fails, all later writes are
@@ -48,7 +51,6 @@ export class LMDBStore
 {
   /** @internal */
   readonly sharedRead: SharedRead = SHARED_READ;
-  readonly #buffers = new BlockBuffers();
   readonly #log: BlockLog;
   readonly #staged: StagedCommitIndex;
   readonly #maxBlockBytes: number;
@@ -147,12 +149,12 @@ export class LMDBStore
 
   /** Copies `logs` now, and returns the transaction that deletes `min` to `max` and stores them. */
   #prepareReplace({ min, max }: DeletedRange, logs: readonly Log[]): () => Promise<void> {
-    const batch = encodeBatch(logs, this.#maxBlockBytes, (size) => this.#buffers.take(size));
+    const batch = encodeBatch(logs, this.#maxBlockBytes, (size) => buffers.take(size));
     this.#staged.invalidateRange(min, max);
     const commitIndex = this.#staged.takeFor(logs);
     return async () => {
       await this.#log.write({ first: min, last: max }, batch, commitIndex);
-      for (const { record } of batch.blocks) this.#buffers.recycle(record);
+      for (const { record } of batch.blocks) buffers.recycle(record);
     };
   }
 }
