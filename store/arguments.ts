@@ -6,7 +6,7 @@ import {
   assertPositiveInteger,
 } from '../internal/validators.ts';
 import { isIndex } from '../raft/arguments.ts';
-import type { Log } from '../raft/ports/log.ts';
+import { assertLogNotFreed, type Log } from '../raft/ports/log.ts';
 import type { StableWrite } from '../raft/ports/stable.ts';
 
 /** The indexes that a write deletes, inclusive. */
@@ -32,6 +32,7 @@ export function checkLogs(logs: readonly Log[], from = 1): void {
   for (const log of logs) {
     assertPositiveInteger('log index', log?.index);
     if (!isIndex(log.term)) assertIndex(`term of log ${log.index}`, log.term);
+    assertLogNotFreed(log);
     if (log.index < from) {
       const expected = `replacement logs must have index ${from} or higher`;
       throw invalidArgument(`${expected}, got ${log.index}`);

@@ -1,4 +1,5 @@
 import { concatBytes } from '../bytes.ts';
+import { assertNotFreed } from '../free-buffer.ts';
 import type { Timestamp } from '../time/timestamp.ts';
 import { MsgpackError } from './error.ts';
 import { encodeBinaryTime, encodeCompactTime } from './timestamp.ts';
@@ -83,6 +84,7 @@ export class Encoder {
     const { length } = bytes;
     // For short inputs such as keys, a loop is cheaper than calling set().
     if (length > 32) output.set(bytes, at);
+    else if (length === 0) assertNotFreed('a byte slice of the message', bytes);
     else for (let i = 0; i < length; i += 1) output[at + i] = bytes[i] ?? 0;
   }
 

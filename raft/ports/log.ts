@@ -1,5 +1,6 @@
 import { requireSync } from '../../internal/callbacks.ts';
 import { assertOptions } from '../../internal/checks.ts';
+import { freedError, isFreed } from '../../internal/free-buffer.ts';
 import { copyForUser, unpooledCopy } from '../../internal/slab.ts';
 import { copyTime, copyTimeInUTC, Timestamp } from '../../internal/time/timestamp.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
@@ -125,6 +126,12 @@ export function newLog(fields: Partial<Log> = {}): AppliedLog {
 
 /** The names of the fields of a {@link Log}. */
 export const LOG_FIELDS = ['data', 'extensions', 'index', 'term', 'type', 'appendedAt'] as const;
+
+/** Throws `ERR_INVALID_ARGUMENT` if the memory of an entry's data or extensions is gone. */
+export function assertLogNotFreed({ index, data, extensions }: Log): void {
+  if (isFreed(data)) throw freedError(`data of log ${index}`);
+  if (isFreed(extensions)) throw freedError(`extensions of log ${index}`);
+}
 
 /** Copies a command for the FSM into a plain `Uint8Array` whose bytes are not shared. */
 export function copyCommand(data: Uint8Array | null): Uint8Array {

@@ -2,6 +2,7 @@ import { utf8 } from '../../internal/bytes.ts';
 import { invalidArgument } from '../../internal/checks.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, WritableFile } from '../../internal/files/file-system.ts';
+import { freedError, isFreed } from '../../internal/free-buffer.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { markPrivateStream, recordMethods } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
@@ -85,6 +86,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
       const text = `chunk must be a Uint8Array, got ${typeof chunk}`;
       return Promise.reject(invalidArgument(text));
     }
+    if (isFreed(chunk)) return Promise.reject(freedError('chunk'));
     const { length } = chunk;
     const blocks = this.#buffer.append(chunk);
     return this.#enqueue(() => this.#append(blocks, length));

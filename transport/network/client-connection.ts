@@ -1,4 +1,5 @@
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { assertNotFreed } from '../../internal/free-buffer.ts';
 import type { Decoder } from '../../internal/msgpack/decode.ts';
 import { isPrivateStream } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
@@ -103,19 +104,22 @@ export class ClientConnection implements StreamHandler {
    * a long timeout, so the connection is also closed if the peer accepts no data for `stallMs`
    * (0 for no limit). Rejects if `chunks` throws or the connection closes.
    *
-   * @param ownsChunks true if nothing else refers to the chunks, so that they can be freed
+   * @param source the stream that the chunks come from. They are freed while it is private.
    */
   async writeBulk(
     chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
     stallMs: number,
-    ownsChunks = false,
+    source: object = chunks,
   ): Promise<number> {
     const stall = new DeadlineTimer(this.#clock, () => {
       const text = `i/o timeout: ${this.target} accepted no data for ${stallMs} ms`;
       this.destroy(new RaftError('ERR_TRANSPORT_TIMEOUT', text));
     });
     let writtenBytes = 0;
+    let ownsChunks = isPrivateStream(source);
     for await (const chunk of chunks) {
+      assertNotFreed('a chunk of the request', chunk);
+      ownsChunks &&= isPrivateStream(source);
       const { length } = chunk;
       for (let offset = 0; offset < length; offset += PIECE_BYTES) {
         if (this.#failure !== null) throw this.#failure;

@@ -3,6 +3,7 @@
 import { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { freedBytes } from '../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../dev/fixtures/needs.ts';
 import { Receiver } from '../../dev/fixtures/transport/stream.ts';
 import { freeBuffer } from '../../internal/free-buffer.ts';
@@ -69,6 +70,37 @@ describe('freeing chunks', () => {
     const { chunk, finish } = startWrite((socket) => new SocketConnection(socket));
     await finish();
     expect(chunk.length).toBe(SIZE);
+  });
+
+  it("keeps a chunk that a replacement of the socket's write() has seen", async () => {
+    const { chunk, finish } = startWrite((socket) =>
+      wrapOwnSocket(Object.assign(socket, { write: socket.write.bind(socket) })),
+    );
+    await finish();
+    expect(chunk.length).toBe(SIZE);
+  });
+
+  it.for(['push', 'emit', 'nothing'] as const)(
+    'frees a received chunk only if no method of the socket is replaced: %s',
+    async (name, context) => {
+      needs(context, 'ArrayBuffer transfer');
+      const [socket, chunk] = [new Duplex({ read() {} }), new Uint8Array(SIZE)];
+      new Receiver(wrapOwnSocket(socket)).received = freeBuffer;
+      if (name !== 'nothing') Reflect.set(socket, name, socket[name].bind(socket));
+      socket.push(chunk);
+      await setImmediate();
+      expect(chunk.length).toBe(name === 'nothing' ? 0 : SIZE);
+    },
+  );
+
+  it('fails the connection instead of omitting a freed chunk', async () => {
+    const sent: Uint8Array[] = [];
+    const socket = new Duplex({ read() {}, write: (chunk) => void sent.push(chunk) });
+    const connection = wrapOwnSocket(socket);
+    const { text } = new Receiver(connection);
+    connection.writeMany([Uint8Array.of(1), freedBytes(), Uint8Array.of(2)]);
+    await expect(text).rejects.toThrow(/is detached/);
+    expect(sent).toEqual([]);
   });
 
   it('keeps a received chunk that another listener sees', async () => {

@@ -106,10 +106,11 @@ class Upload implements Stream {
   }
 
   async write(bytes: Uint8Array): Promise<null> {
+    const mayFree = isPrivateStream(this.sink);
     await this.sink.write(bytes);
     this.size += bytes.length;
     this.crc = crc32(bytes, 0, bytes.length, this.crc);
-    if (isPrivateStream(this.sink)) freeFrameOf(bytes);
+    if (mayFree) freeFrameOf(bytes);
     // The length is zero if the frame was freed.
     fillYoungHeap(bytes.length);
     return null;

@@ -1,5 +1,5 @@
 import { errors } from '../../../index.ts';
-import { freeBuffer } from '../../../internal/free-buffer.ts';
+import { assertNotFreed, freeBuffer } from '../../../internal/free-buffer.ts';
 import { fillYoungHeap } from '../../../internal/gc.ts';
 import { isPrivateStream } from '../../../internal/ownership.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -35,13 +35,16 @@ export async function* rechunk(
 ): AsyncGenerator<Uint8Array, void> {
   let chunk = new Uint8Array(CHUNK_BYTES);
   let sizeBytes = 0;
-  const ownsChunks = isPrivateStream(source);
+  let ownsChunks = isPrivateStream(source);
   for await (const whole of source) {
-    for (let rest = whole; rest.length > 0; ) {
-      const part = rest.subarray(0, CHUNK_BYTES - sizeBytes);
+    ownsChunks &&= isPrivateStream(source);
+    assertNotFreed('a chunk of the snapshot', whole);
+    const { length } = whole;
+    for (let offset = 0; offset < length; ) {
+      const part = whole.subarray(offset, offset + CHUNK_BYTES - sizeBytes);
       chunk.set(part, sizeBytes);
       sizeBytes += part.length;
-      rest = rest.subarray(part.length);
+      offset += part.length;
       if (sizeBytes < CHUNK_BYTES) continue;
       yield chunk;
       // The length is zero if the chunk has been sent and freed.

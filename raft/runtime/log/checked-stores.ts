@@ -5,6 +5,7 @@ import { isCopyingStore } from '../../../internal/ownership.ts';
 import { invalidStoreResult, isIndex } from '../../arguments.ts';
 import { type Config, clockOf } from '../../config.ts';
 import {
+  assertLogNotFreed,
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
   getSharedLog,
@@ -25,8 +26,11 @@ import { diskTimeoutMs, stallTimeoutMs } from '../shared/node-limits.ts';
 import { logStall } from './disk-stalls.ts';
 import { storeTimeoutError, Watchdog } from './watchdog.ts';
 
-function isEntry(result: unknown, index: number): boolean {
-  return Object(result).index === index;
+/** True if `result` is the entry at `index`. Throws if the entry's memory is gone. */
+function isEntry(result: Log, index: number): boolean {
+  if (Object(result).index !== index) return false;
+  assertLogNotFreed(result);
+  return true;
 }
 
 /** Returns a store call's result, or throws if it is invalid. */

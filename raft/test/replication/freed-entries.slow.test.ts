@@ -1,6 +1,6 @@
 // These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
 
-import { describe, expect, it, type TestContext } from 'vitest';
+import { describe, expect, it, type TestContext, vi } from 'vitest';
 import { TestCA } from '../../../dev/fixtures/certificates.ts';
 import { recordFreedSizes } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
@@ -22,12 +22,22 @@ import {
   newNetworkTransportWithConfig,
   newTCPStreamLayer,
   newTLSStreamLayer,
+  SocketConnection,
 } from '../../../transport/index.ts';
 
 const COMMAND_BYTES = 20_000;
 /** Enough for several requests. */
 const COMMANDS = Array.from({ length: 260 }, (_, at) => Buffer.alloc(COMMAND_BYTES, at));
-const PLACES = ['store', 'log cache', 'memory store', 'pipeline', 'connection'] as const;
+const PLACES = [
+  'store',
+  'store class',
+  'store subclass',
+  'log cache',
+  'memory store',
+  'pipeline',
+  'connection',
+  'connection class',
+] as const;
 type Place = (typeof PLACES)[number] | 'nowhere';
 
 /**
@@ -37,6 +47,8 @@ type Place = (typeof PLACES)[number] | 'nowhere';
 async function catchUp(context: TestContext, [storeName, kind]: readonly string[], place: Place) {
   const member = kind === 'TLS' ? await (await TestCA.create('ours')).member() : null;
   const freedSizes = recordFreedSizes(context);
+  context.onTestFinished(() => void vi.restoreAllMocks());
+  if (place === 'connection class') vi.spyOn(SocketConnection.prototype, 'write');
   const seen: Uint8Array[] = [];
   const keep = (bytes: Uint8Array | null): void => {
     if (bytes?.length === COMMAND_BYTES) seen.push(bytes);
@@ -51,12 +63,17 @@ async function catchUp(context: TestContext, [storeName, kind]: readonly string[
     const store = await (storeName === 'WAL' ? newWALStore(path) : newLMDBStore(path));
     context.onTestFinished(() => store.close());
     const read = store.getLogRange.bind(store);
-    if (place === 'store') {
-      store.getLogRange = async (first: number, last: number, maxBytes: number) => {
-        const logs = await read(first, last, maxBytes);
-        keepAll(logs);
-        return logs;
-      };
+    const getLogRange = async (first: number, last: number, maxBytes: number) => {
+      const logs = await read(first, last, maxBytes);
+      keepAll(logs);
+      return logs;
+    };
+    const prototype = Object.getPrototypeOf(store);
+    if (place === 'store') Object.assign(store, { getLogRange });
+    if (place === 'store class')
+      vi.spyOn(prototype, 'getLogRange').mockImplementation(Object(getLogRange));
+    if (place === 'store subclass') {
+      Object.setPrototypeOf(store, Object.assign(Object.create(prototype), { getLogRange }));
     }
     return place === 'log cache' ? newLogCache(512, store) : store;
   }

@@ -1,12 +1,14 @@
 // These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
 
-import { describe, expect, it, type TestContext } from 'vitest';
+import { describe, expect, it, type TestContext, vi } from 'vitest';
 import { TestCA } from '../../../dev/fixtures/certificates.ts';
 import { recordFreedSizes } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
 import { temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
 import { defaultConfig, type FSM, newRaft, RaftState, silentLogger } from '../../../index.ts';
+import { ClosingReader } from '../../../internal/releasable-reader.ts';
 import { CHUNK_BYTES } from '../../../snapshot/file/file-snapshot-reader.ts';
+import { FileSnapshotSink } from '../../../snapshot/file/file-snapshot-sink.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
 import {
@@ -17,7 +19,16 @@ import {
 } from '../../../transport/index.ts';
 
 const STATE = Buffer.alloc(1_300_001, '0123456789abcdefghi');
-const PLACES = ['reader', 'sink', 'transport', 'connection', 'nowhere'] as const;
+const PLACES = [
+  'reader',
+  'reader base class',
+  'sink',
+  'sink class',
+  'sink, later',
+  'transport',
+  'connection',
+  'nowhere',
+] as const;
 type Place = (typeof PLACES)[number];
 
 /** Stands for user code that keeps every chunk that it sees. */
@@ -55,9 +66,30 @@ function tapConnection(connection: StreamConnection, keeper: Keeper): StreamConn
   return connection;
 }
 
+/** Patches the library's classes before they have any instance. */
+function tapClasses(place: Place, keeper: Keeper): void {
+  const { write } = FileSnapshotSink.prototype;
+  const iterate = ClosingReader.prototype[Symbol.asyncIterator];
+  if (place === 'sink class') {
+    vi.spyOn(FileSnapshotSink.prototype, 'write').mockImplementation(function (
+      this: object,
+      chunk,
+    ) {
+      return write.call(this, keeper.keep(chunk));
+    });
+  } else if (place === 'reader base class') {
+    const reader: AsyncIterable<Uint8Array> = ClosingReader.prototype;
+    vi.spyOn(reader, Symbol.asyncIterator).mockImplementation(function (this: object) {
+      return keeper.keepAll(iterate.call(this));
+    });
+  }
+}
+
 /** Restores a snapshot on a leader and sends it to a new server. Returns what user code has seen. */
 async function restoreAndCatchUp(context: TestContext, kind: string, place: Place) {
   const keeper = new Keeper();
+  context.onTestFinished(() => void vi.restoreAllMocks());
+  tapClasses(place, keeper);
   const member = kind === 'TLS' ? await (await TestCA.create('ours')).member() : null;
   const restored: Buffer[] = [];
 
@@ -74,7 +106,12 @@ async function restoreAndCatchUp(context: TestContext, kind: string, place: Plac
       async create(...args: Parameters<typeof create>) {
         const sink = await create(...args);
         const write = sink.write.bind(sink);
-        if (place === 'sink') sink.write = (chunk) => write(keeper.keep(chunk));
+        const tap = (): void => {
+          sink.write = (chunk) => write(keeper.keep(chunk));
+        };
+        if (place === 'sink') tap();
+        // The copy starts before the next turn.
+        if (place === 'sink, later') setImmediate(tap);
         return sink;
       },
     };

@@ -1,0 +1,32 @@
+// These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
+
+import { expect, it } from 'vitest';
+import { detach, freedBytes } from '../../../dev/fixtures/freed-buffers.ts';
+import { needs } from '../../../dev/fixtures/needs.ts';
+import { markPrivateStream } from '../../../internal/ownership.ts';
+import { CHUNK_BYTES, rechunk } from './stream-slot.ts';
+
+async function* streamOf(...chunks: Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* chunks;
+}
+
+it('rejects a freed chunk instead of skipping it', async () => {
+  await expect(rechunk(streamOf(freedBytes())).next()).rejects.toThrow(/is detached/);
+});
+
+it('rejects a chunk that is freed while a part of it is still unread', async () => {
+  const chunk = new Uint8Array(CHUNK_BYTES + 1);
+  const output = rechunk(streamOf(chunk));
+  await output.next();
+  detach(chunk);
+  await expect(output.next()).rejects.toThrow(/detached/);
+});
+
+it('stops freeing chunks once a method of their source is replaced', async (context) => {
+  needs(context, 'ArrayBuffer transfer');
+  const chunks = [new Uint8Array(CHUNK_BYTES), new Uint8Array(CHUNK_BYTES)];
+  const source = { [Symbol.asyncIterator]: () => streamOf(...chunks) };
+  markPrivateStream(source);
+  for await (const _ of rechunk(source)) Object.setPrototypeOf(source, {});
+  expect(chunks.map(({ length }) => length)).toEqual([0, CHUNK_BYTES]);
+});
