@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { codeBlocks } from '../documentation/code-blocks.ts';
+import { checkPortingPath } from './porting-path.ts';
 import { npmCommand } from './tarball.ts';
 import { TSX_PACKAGE } from './worker-guide.ts';
 
@@ -72,6 +73,8 @@ export async function checkGitInstall(files: readonly string[]): Promise<void> {
     );
     assert.deepEqual(missing, []);
     await checkReadmeProgram(folder);
+    // The page's commands need a POSIX shell.
+    if (process.platform !== 'win32') await checkPortingPath(folder);
   } finally {
     await rm(root, { recursive: true, force: true });
   }

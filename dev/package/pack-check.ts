@@ -144,7 +144,7 @@ async function checkAll(folder: string): Promise<void> {
   });
   await step('smoke', () => run(process.execPath, ['smoke.js'], { cwd: folder }));
   await step("run the README's program", () => checkReadmeProgram(folder));
-  await step("install from Git, and run the README's program", () =>
+  await step("install from Git, and run the README's program and raft-kv", () =>
     checkGitInstall(packed.files.map(({ path }) => path)),
   );
   // Concurrent, because each run spends much of its time waiting for an election.
