@@ -1,6 +1,7 @@
 /** Validates a value before encoding, rejecting anything that msgpackr would not round-trip. */
 
 import { Placeholder } from './placeholder.ts';
+import { ObjectNumbers } from './references.ts';
 import { Tag, tagged } from './tagged-values.ts';
 import {
   BYTE_ARRAY_COST,
@@ -56,10 +57,13 @@ class UnsupportedValue {
   }
 
   /** Builds the error. For a circular value, the path stops where the cycle first closes. */
-  toError(): TypeError {
+  toError(hasReferences: boolean): TypeError {
     const steps = this.#steps.toReversed();
     const holders = steps.map(({ holder }) => holder);
-    const cycle = holders.findIndex((holder, position) => holders.indexOf(holder) < position);
+    const cycle = holders.findIndex((holder, position) => {
+      const loop = holders.slice(holders.indexOf(holder), position);
+      return loop.length > 0 && (!hasReferences || loop.every(Object.isFrozen));
+    });
     const what = cycle < 0 ? this.#what : 'a circular reference';
     const path = cycle < 0 ? steps : steps.slice(0, cycle);
     const shown = path.slice(0, MAX_SHOWN_SEGMENTS).map(formatSegment).join('').replace(/^\./, '');
@@ -111,7 +115,7 @@ function assertNoExtraKeys(value: object, count: number, what: string): void {
   );
 }
 
-/** An array or object, with its position in the root value. */
+/** An array or object, or any object whose check is deferred, with its position in the root. */
 export class Container {
   readonly #check: ValueValidator;
   readonly #value: object;
@@ -140,10 +144,11 @@ export class Container {
   }
 
   /** Like `copy`, for a container whose copy was deferred. */
-  open(): unknown[] | Map<unknown, unknown> {
-    this.#check.beginBatch();
+  open(): unknown {
+    const check = this.#check;
+    check.beginBatch();
     try {
-      return this.copy();
+      return (check.hasReferences ? check.standIn(this.#value) : null) ?? this.copy();
     } catch (thrown) {
       if (!(thrown instanceof UnsupportedValue)) throw thrown;
       for (let inner: Container = this; inner.#parent !== null; inner = inner.#parent) {
@@ -202,6 +207,8 @@ export class Container {
     // is expensive for a large container, so look for it among its ancestors now.
     if (elements <= this.#depth) return;
     for (let outer = this.#parent; outer !== null; outer = outer.#parent) {
+      // A reference ends any cycle that passes through an object that is not frozen.
+      if (this.#check.hasReferences && !Object.isFrozen(outer.#value)) return;
       if (outer.#value !== this.#value) continue;
       throw new UnsupportedValue('a circular reference').addSegment(this.#value, 0);
     }
@@ -218,9 +225,15 @@ export class ValueValidator {
   #elementCount = 0;
   #minBytes = 0;
   #batchEnd = BATCH_ELEMENTS;
+  readonly #numbers: ObjectNumbers | null;
 
   constructor(limits: ValueLimits) {
     this.limits = limits;
+    this.#numbers = limits.hasReferences ? new ObjectNumbers() : null;
+  }
+
+  get hasReferences(): boolean {
+    return this.#numbers !== null;
   }
 
   /** A lower bound on the encoded size of everything validated so far. */
@@ -238,7 +251,7 @@ export class ValueValidator {
       if (value === undefined) throw new UnsupportedValue('undefined');
       return use(this.checkElement(value, null, 0));
     } catch (thrown) {
-      throw thrown instanceof UnsupportedValue ? thrown.toError() : thrown;
+      throw thrown instanceof UnsupportedValue ? thrown.toError(this.hasReferences) : thrown;
     }
   }
 
@@ -249,6 +262,18 @@ export class ValueValidator {
     this.hasUndefined ||= value === undefined;
     if (typeof value === 'boolean' || value === null || value === undefined) return value;
     if (typeof value !== 'object') throw new UnsupportedValue(`a ${typeof value}`);
+    const isDeferred = this.#elementCount >= this.#batchEnd;
+    // Objects are numbered in the order of their bytes, so none may overtake a deferred one.
+    const standIn = isDeferred && this.hasReferences ? null : this.standIn(value);
+    if (standIn !== null) return standIn;
+    const container = new Container(this, value, parent, key);
+    return isDeferred ? container : container.copy();
+  }
+
+  /** Returns what is encoded for a date, bytes or a repeated object, or `null` for a container. */
+  standIn(value: object): unknown {
+    const number = this.#numbers === null ? -1 : this.#numbers.visit(value);
+    if (number >= 0) return tagged(Tag.Reference, number);
     // Use `classOf`, because `instanceof` fails for objects from another realm.
     const name = classOf(value);
     if (name === 'Date') return this.#date(value);
@@ -256,8 +281,7 @@ export class ValueValidator {
       const bytes = this.#bytes(value as Uint8Array);
       return name === 'Buffer' && this.limits.hasTags ? tagged(Tag.Buffer, bytes) : bytes;
     }
-    const container = new Container(this, value, parent, key);
-    return this.#elementCount < this.#batchEnd ? container.copy() : container;
+    return null;
   }
 
   beginBatch(): void {

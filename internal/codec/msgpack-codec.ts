@@ -15,6 +15,15 @@ const ITEM_LIMITS: ValueLimits = {
   isReadBack: true,
   hasTags: true,
 };
+/** A later command can modify an object through one path, and read it through another. */
+const MUTABLE_ITEM_LIMITS: ValueLimits = { ...ITEM_LIMITS, hasReferences: true };
+
+const withoutSharing = Object.freeze({
+  encode: (value: unknown) => writeValue(value, COMMAND_LIMITS).slice(),
+  decode: (bytes: Uint8Array) => readValue(bytes, COMMAND_LIMITS),
+  encodeItem: (item: unknown) => writeValue(item, ITEM_LIMITS),
+  decodeItem: (bytes: Uint8Array) => readValue(bytes, ITEM_LIMITS),
+});
 
 /**
  * Encodes values as plain MessagePack, using msgpackr. Supports null, booleans, numbers, strings,
@@ -24,8 +33,7 @@ const ITEM_LIMITS: ValueLimits = {
  * the full table.
  */
 export const msgpackCodec = Object.freeze({
-  encode: (value: unknown) => writeValue(value, COMMAND_LIMITS).slice(),
-  decode: (bytes: Uint8Array) => readValue(bytes, COMMAND_LIMITS),
-  encodeItem: (item: unknown) => writeValue(item, ITEM_LIMITS),
-  decodeItem: (bytes: Uint8Array) => readValue(bytes, ITEM_LIMITS),
+  ...withoutSharing,
+  encodeItem: (item: unknown) => writeValue(item, MUTABLE_ITEM_LIMITS),
+  withoutSharing,
 });

@@ -2,6 +2,7 @@
 import { Unpackr } from 'msgpackr/unpack';
 import { MsgpackError } from '../msgpack/error.ts';
 import { isDate } from '../type-guards.ts';
+import { resolveReferences } from './references.ts';
 import { scanValue } from './scan-value.ts';
 import { MAX_TAG, untag } from './tagged-values.ts';
 import {
@@ -123,5 +124,5 @@ function read(unpackr: Unpackr, bytes: Uint8Array, limits: ValueLimits): unknown
   else value = found.hasTag ? untagAll(asObjects.unpack(input)) : unpackr.unpack(input);
   if (input.buffer.byteLength > MAX_RETAINED_BYTES) asObjects.unpack(NIL);
   if (value === undefined) throw new MsgpackError('the top-level value must not be undefined');
-  return value;
+  return found.hasReference ? resolveReferences(value) : value;
 }

@@ -28,6 +28,7 @@ interface ScanResult extends ExtensionUse {
   /** True for the key `__proto__` or an all-digit key, and for a tagged key. */
   hasSpecialKey: boolean;
   hasTag: boolean;
+  hasReference: boolean;
 }
 
 class ValueScanner {
@@ -41,6 +42,7 @@ class ValueScanner {
   readonly #found: ScanResult = {
     hasSpecialKey: false,
     hasTag: false,
+    hasReference: false,
     hasDate: false,
     hasUndefined: false,
   };
@@ -83,7 +85,7 @@ class ValueScanner {
   /** Allows one array as the content, which does not count as a level of nesting. */
   #tagged(): void {
     if (this.#isInTag) throw new MsgpackError('a tagged value must not contain another');
-    this.#skip(1);
+    if (this.#uint(1) === Tag.Reference) this.#found.hasReference = true;
     this.#found.hasTag = true;
     this.#isInTag = true;
     this.#value(this.#limits.maxDepth - 1);

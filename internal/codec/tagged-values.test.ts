@@ -12,7 +12,7 @@ it('rejects a tagged value in a command, as earlier releases do', () => {
 });
 
 it.each([
-  ['an unknown tag', '81 05 c0', 'a key must be a string'],
+  ['an unknown tag', '81 06 c0', 'a key must be a string'],
   ['a tag beside another key', '82 00 c400 a161 01', 'a key must be a string'],
   ['a Buffer as a key', '81 8100c400 01', 'a key must be a string'],
   ['an oversized key', `81 8102 da3e83 22${'61'.repeat(16_001)}22 01`, 'a key must be a string'],
@@ -25,6 +25,11 @@ it.each([
   ['invalid JSON', '81 02 a1 22', 'tag 2 is invalid'],
   ['an invalid Date with a time', '81 03 01', 'tag 3 is invalid'],
   ['a bigint without digits', '81 04 a1 2d', 'tag 4 is invalid'],
+  ['a reference without a number', '91 81 05 c0', 'tag 5 is invalid'],
+  ['a reference as the item', '81 05 00', 'reference 0 does not name an earlier object'],
+  ['a reference to a later object', '92 81 05 01 90', 'reference 1 does not name an earlier'],
+  ['a negative reference', '91 81 05 ff', 'reference -1 does not name an earlier'],
+  ['a reference as a key', '81 810500 01', 'a key must be a string'],
   ['a truncated tag', '91 81', 'cannot fit'],
 ])('rejects %s', (_name, bytes, text) => {
   expect(() => decodeItem(hex(bytes))).toThrow(text);

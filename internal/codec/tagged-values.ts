@@ -7,10 +7,18 @@
 import { MsgpackError } from '../msgpack/error.ts';
 import { Timestamp } from '../time/timestamp.ts';
 import { isBytes } from '../type-guards.ts';
+import { Reference } from './references.ts';
 
 /** These numbers are part of the snapshot format. */
-export const Tag = { Buffer: 0, Timestamp: 1, String: 2, InvalidDate: 3, BigInt: 4 } as const;
-export const MAX_TAG = Tag.BigInt;
+export const Tag = {
+  Buffer: 0,
+  Timestamp: 1,
+  String: 2,
+  InvalidDate: 3,
+  BigInt: 4,
+  Reference: 5,
+} as const;
+export const MAX_TAG = Tag.Reference;
 
 /** V8 keeps a typed array of up to this size on its heap. */
 const MAX_ON_HEAP_BYTES = 64;
@@ -31,6 +39,7 @@ function valueOfTag(tag: number, content: unknown): unknown {
   if (tag === Tag.Buffer) return isBytes(content) ? bufferOf(content) : null;
   if (tag === Tag.Timestamp) return Array.isArray(content) ? timestampOf(content) : null;
   if (tag === Tag.InvalidDate) return content === null ? new Date(Number.NaN) : null;
+  if (tag === Tag.Reference) return typeof content === 'number' ? new Reference(content) : null;
   if (typeof content !== 'string') return null;
   return tag === Tag.String ? stringOf(content) : bigintOf(content);
 }

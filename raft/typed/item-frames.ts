@@ -27,6 +27,8 @@ export interface Codec {
   encodeItem?(item: unknown): Uint8Array;
   /** Overrides `decode` for snapshot items. */
   decodeItem?(bytes: Uint8Array): unknown;
+  /** @internal The same codec, except that it copies an object that occurs twice in an item. */
+  readonly withoutSharing?: Required<Omit<Codec, 'withoutSharing'>>;
 }
 
 /** The first byte of a snapshot. */
@@ -127,23 +129,27 @@ export interface ItemEncoding {
   readonly slices: TimeSlices;
   /** What the items belong to, for error messages. */
   readonly owner?: string;
+  /** Called with each item before it is encoded. */
+  readonly onItem?: ((item: unknown) => void) | null;
 }
 
 /** Encodes items into a sink, in time slices. Stops pulling items as soon as a write fails. */
 export async function writeItems(
   sink: Pick<SnapshotSink, 'write'>,
   items: Iterable<unknown> | AsyncIterable<unknown>,
-  { codec, slices, owner }: ItemEncoding,
+  { codec, slices, owner, onItem }: ItemEncoding,
 ): Promise<void> {
   const frames = new FrameWriter(codec, owner);
   // `for await` would cost a synchronous iterable several promises per item.
   if (isIterable(items)) {
     for (const item of items) {
+      onItem?.(item);
       if (frames.add(item)) await sink.write(frames.take());
       if (slices.isDue) await slices.next();
     }
   } else {
     for await (const item of items) {
+      onItem?.(item);
       if (frames.add(item)) await sink.write(frames.take());
       if (slices.isDue) await slices.next();
     }
@@ -165,6 +171,21 @@ export function readItems(
     return DONE;
   };
   return items;
+}
+
+/** Returns the encoded items of a snapshot in memory, or `null` unless it is exactly one list. */
+export function splitItems(bytes: Uint8Array): Uint8Array[] | null {
+  if (bytes[0] !== FORMAT) return null;
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const items: Uint8Array[] = [];
+  for (let at = 1; at + HEADER_BYTES <= bytes.length; ) {
+    const length = view.getUint32(at);
+    at += HEADER_BYTES;
+    if (length === END_MARKER) return at === bytes.length ? items : null;
+    items.push(bytes.subarray(at, at + length));
+    at += length;
+  }
+  return null;
 }
 
 const DONE: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined });

@@ -34,8 +34,10 @@ export async function captureItems(
 ): Promise<FSMSnapshot> {
   checkItems(items);
   if (areImmutable) {
+    // Sharing matters only to a command that modifies the shared object.
+    const codec = encoding.codec.withoutSharing ?? encoding.codec;
     return {
-      persist: (sink) => writeItems(sink, items, encoding),
+      persist: (sink) => writeItems(sink, items, { ...encoding, codec, onItem: null }),
       release: () => items.release?.(),
     };
   }

@@ -1,6 +1,7 @@
 import { previewValue } from '../../internal/text.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { FSM } from '../ports/fsm.ts';
+import { asTree } from './as-tree.ts';
 
 /** The maximum number of characters shown when an item is displayed. */
 export const ITEM_PREVIEW_LENGTH = 120;
@@ -34,7 +35,8 @@ export function isPair(item: unknown): item is readonly [unknown, unknown] {
 }
 
 /** Wraps a snapshot item for comparison. A pair is treated as a `Map` entry. */
-export function stateItemOf(machine: string, value: unknown): StateItem {
+export function stateItemOf(machine: string, item: unknown): StateItem {
+  const value = asTree(item);
   const key = isPair(value) ? value[0] : value;
   return { machine, key, value, text: previewValue(value, ITEM_PREVIEW_LENGTH) };
 }

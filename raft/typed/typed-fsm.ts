@@ -39,12 +39,18 @@ export interface TypedStateMachine<Command, Response, Item> {
    * Returns the current state as a sequence of items; a small state can be a single item. Unless
    * `immutableItems` is set, all items are encoded into memory before the next command is applied,
    * so a generator must not wait for a command.
+   *
+   * With the default codec, an object that occurs twice in one item is restored as one object, unless
+   * it is frozen. An object in two items is restored as two, so keep an index in the same item as
+   * its data, or rebuild it in `restore`.
    */
   snapshot(): MaybePromise<SnapshotItems<Item>>;
   /**
    * Declares that later commands never modify the result of `snapshot`, including anything inside
    * its items. Commands can then be applied while a large snapshot is encoded. If a later command
-   * does modify the result, that command takes effect twice after a restore. Default: false.
+   * does modify the result, that command takes effect twice after a restore. An object that occurs
+   * twice in an item is restored as two objects, even if the item is a copy of the state. Default:
+   * false.
    */
   readonly immutableItems?: boolean;
   /** Replaces the entire state with a snapshot's items. A failure stops the node. */
@@ -135,6 +141,25 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
    */
   stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
     return this.#values.stateItemsIn(reader);
+  }
+
+  /**
+   * True if two snapshots have equal items, whichever objects those share.
+   *
+   * @internal
+   */
+  haveEqualItems(a: Uint8Array, b: Uint8Array): boolean {
+    return this.#values.haveEqualItems(a, b);
+  }
+
+  /**
+   * Passes each item of later snapshots to `listener` before it is encoded, unless the items are
+   * immutable. The fuzzer uses this to see what the bytes do not show.
+   *
+   * @internal
+   */
+  watchItems(listener: ((item: unknown) => void) | null): void {
+    this.#values.onItem = listener;
   }
 
   async #applyBatch(logs: readonly Log[]): Promise<readonly unknown[]> {

@@ -8,6 +8,7 @@ import { wrapError } from '../errors.ts';
 import { checkResponses, type FSMSnapshot } from '../ports/fsm.ts';
 import type { Log, MaybePromise } from '../ports/log.ts';
 import { copyValue } from './copy-value.ts';
+import { haveEqualItems } from './equal-items.ts';
 import { type Codec, readItems } from './item-frames.ts';
 import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
 import { type StateItem, stateItemOf } from './state-item.ts';
@@ -73,6 +74,8 @@ function isStructured(value: unknown): boolean {
 /** Encodes and decodes a typed state machine's commands and snapshot items. */
 export class TypedValues<Command, Item> {
   readonly slicer = new TimeSlicer();
+  /** See `TypedFSM.watchItems`. */
+  onItem: ((item: unknown) => void) | null = null;
   readonly #machine: Parsers<Command, Item>;
   readonly #codec: Codec;
 
@@ -119,7 +122,7 @@ export class TypedValues<Command, Item> {
     snapshot: () => MaybePromise<SnapshotItems<Item>>,
     areImmutable: boolean,
   ): Promise<FSMSnapshot> {
-    const encoding = { codec: this.#codec, slices: this.slicer.start() };
+    const encoding = { codec: this.#codec, slices: this.slicer.start(), onItem: this.onItem };
     return captureItems(await snapshot(), encoding, areImmutable);
   }
 
@@ -139,6 +142,10 @@ export class TypedValues<Command, Item> {
 
   async *stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
     for await (const value of this.#decode(reader)) yield stateItemOf('', value);
+  }
+
+  haveEqualItems(a: Uint8Array, b: Uint8Array): boolean {
+    return haveEqualItems(a, b, this.#codec);
   }
 
   #decode(reader: AsyncIterable<Uint8Array>): AsyncIterable<unknown> {

@@ -224,6 +224,54 @@ describe('fuzzStateMachine with a faulty FSM', () => {
   });
 });
 
+describe('fuzzStateMachine with shared objects', () => {
+  type Index = Record<string, { key: string; value: number; tags: unknown }>;
+  const NO_TAGS: string[] = [];
+  /** Keeps each record under two indexes. All records share a constant that is not frozen. */
+  const indexed =
+    (itemsOf: (a: Index, b: Index) => Index[][], rebuild?: (a: Index) => Index) => () => {
+      let [a = {}, b = {}]: Index[] = [];
+      return typedFSM({
+        apply({ key, value }: Command) {
+          const record = a[key] ?? { key, value: 0, tags: NO_TAGS };
+          if (!(key in a)) [a[key], b[key]] = [record, record];
+          record.value += value;
+          record.tags = NO_TAGS;
+        },
+        snapshot: () => itemsOf(a, b),
+        async restore(items: AsyncIterable<Index[]>) {
+          const indexes: Index[] = [];
+          for await (const item of items) indexes.push(...item);
+          [a = {}, b = {}] = indexes;
+          b = rebuild?.(a) ?? b;
+        },
+      });
+    };
+  const oneItem = (a: Index, b: Index) => [[a, b]];
+  const twoItems = (a: Index, b: Index) => [[a], [b]];
+  const CAUSE =
+    /\[0\]\[0\]\.(\w) and \[1\]\[0\]\.\1 are one object in two snapshot items, and entry/;
+
+  it('passes when one item has both indexes', () =>
+    fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(oneItem), command }));
+
+  it('passes when restore() rebuilds the second index', () =>
+    fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(twoItems, (a) => ({ ...a })), command }));
+
+  it('detects an object in two items, even if no server restores a snapshot', async () => {
+    const fsm = indexed(twoItems);
+    const run = fuzzStateMachine({ runs: 1, seed: 1, nodes: 1, faults: [], fsm, command });
+    const message = await failureOf(run);
+    expect(message).toContain('restore() turns one object into two');
+    expect(message).toMatch(CAUSE);
+  });
+
+  it('names the object when servers differ after a restore', async () => {
+    const run = fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(twoItems), command });
+    expect(await failureOf(run)).toMatch(CAUSE);
+  });
+});
+
 describe('a fuzzing failure', () => {
   const fsm = mapWith((entries, { key }) => entries.set(key, performance.now()));
   const parseReplay = (message: string) => {

@@ -252,6 +252,30 @@ describe('library formats', () => {
     expect(restored).toStrictEqual(items);
   });
 
+  it('writes and reads the shared objects of typed snapshots in the recorded format', async ({
+    expect,
+  }) => {
+    const parts = [new Date(5), Buffer.from('hi'), Object.freeze([]), { list: [] }];
+    const item: unknown[] = [[...parts], [...parts]];
+    item.push(item);
+    const restored: unknown[] = [];
+    const fsm = typedFSM<unknown, null, unknown>({
+      apply: () => null,
+      snapshot: () => [item],
+      async restore(all) {
+        for await (const one of all) restored.push(one);
+      },
+    });
+    const { raft, state, open } = await applyAndSnapshot(fsm);
+    await fsm.restore((await open()).reader);
+    await raft.shutdown();
+    await expectRecorded(expect, 'typed-references', state[0], [formatBytes(state)]);
+    expect(restored).toStrictEqual([item]);
+    const [first, second, self] = Object(restored[0]);
+    expect(parts.map((_, at) => first[at] === second[at])).toEqual([true, true, false, true]);
+    expect(self).toBe(restored[0]);
+  });
+
   it('writes checkpoints in the recorded format', async ({ expect }) => {
     const { raft, state } = await applyAndSnapshot(newDurableFSM());
     await raft.shutdown();

@@ -1,12 +1,13 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import { isBytes, isError } from '../../../internal/type-guards.ts';
+import { asTree } from '../../../raft/typed/as-tree.ts';
+import { splitItems } from '../../../raft/typed/item-frames.ts';
 
 /** The maximum number of characters shown for a value. */
 const MAX_TEXT = 60;
 /** The number of context characters shown before the first difference. */
 const CONTEXT = 12;
-const FRAME_HEADER_BYTES = 4;
 
 /** Decoded bytes: a structured value, text, or `null` for an unrecognized format. */
 type Decoded = { readonly value: unknown } | { readonly text: string } | null;
@@ -25,19 +26,9 @@ function isText(text: string): boolean {
 
 /** Decodes a `typedFSM` snapshot: one header byte followed by length-prefixed items. */
 function itemsOf(bytes: Uint8Array): unknown[] | undefined {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (bytes[0] !== 1) return undefined;
-  const items: unknown[] = [];
-  for (let at = 1; at + FRAME_HEADER_BYTES <= bytes.length; ) {
-    const length = view.getUint32(at);
-    at += FRAME_HEADER_BYTES;
-    if (length === 0) return at === bytes.length ? items : undefined;
-    const item = decode(bytes.subarray(at, at + length));
-    if (item === null) return undefined;
-    items.push('value' in item ? item.value : item.text);
-    at += length;
-  }
-  return undefined;
+  const items = splitItems(bytes)?.map(decode);
+  if (items === undefined || !items.every((item) => item !== null)) return undefined;
+  return items.map((item) => ('value' in item ? item.value : item.text));
 }
 
 function decode(bytes: Uint8Array): Decoded {
@@ -45,7 +36,7 @@ function decode(bytes: Uint8Array): Decoded {
   if (isText(text)) return attempt(() => ({ value: JSON.parse(text) })) ?? { text };
   const items = attempt(() => itemsOf(bytes));
   if (items !== undefined) return { value: items };
-  const value = attempt(() => msgpackCodec.decodeItem(bytes));
+  const value = attempt(() => asTree(msgpackCodec.decodeItem(bytes)));
   // Accept only objects, since arbitrary bytes can decode as a msgpack number.
   return typeof value === 'object' && value !== null ? { value } : null;
 }
@@ -117,7 +108,8 @@ function sortedItems(items: readonly unknown[]): string {
   return items.map(json).sort().join();
 }
 
-function pathTo(path: string, key: string, isItem: boolean): string {
+/** Appends a key or an index to a path. */
+export function pathTo(path: string, key: string, isItem: boolean): string {
   if (isItem) return `${path}[${key}]`;
   return path === '' ? key : `${path}.${key}`;
 }

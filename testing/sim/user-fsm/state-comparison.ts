@@ -1,8 +1,11 @@
 import { bytesEqual, utf8 } from '../../../internal/bytes.ts';
+import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { haveEqualItems } from '../../../raft/typed/equal-items.ts';
 import { hashBytes } from '../world/trace.ts';
 import { firstDifference, formatBytes, formatResult } from './first-difference.ts';
+import { describeSharing, type ModifiedSharing } from './shared-objects.ts';
 
 /** A state machine's state at one point in time. */
 export interface MachineState {
@@ -26,6 +29,14 @@ const CLOCK_ADVICE =
   'each server has its own clock. Use log.appendedAt, or put the time into the command.';
 const RANDOM_ADVICE =
   'each server gets a different value. Generate it before proposing, and put it in the command.';
+
+/**
+ * Compares two snapshots. Correct servers can differ in which objects a typed item shares. If that
+ * matters, their values differ after a later command.
+ */
+export function isSameState(a: Uint8Array, b: Uint8Array): boolean {
+  return bytesEqual(a, b) || haveEqualItems(a, b, msgpackCodec);
+}
 
 /** Describes an entry or batch by its indexes and last command. */
 export function describeEntries(logs: readonly Log[]): string {
@@ -51,6 +62,7 @@ export class StateComparison {
   /** The last index at which each method used each nondeterministic global. */
   readonly #used = new Map<string, number>();
   #empty: MachineState | null = null;
+  #sharing: ModifiedSharing | null = null;
   /** The first result of each entry; `null` if results are not compared. */
   readonly #results: Map<number, Result> | null;
 
@@ -69,7 +81,7 @@ export class StateComparison {
   checkInitialState(state: MachineState): void {
     this.#empty ??= state;
     const { bytes, id } = this.#empty;
-    if (bytesEqual(bytes, state.bytes)) return;
+    if (isSameState(bytes, state.bytes)) return;
     this.report(
       `fsm() returned a non-empty state machine for ${state.id}`,
       firstDifference(bytes, state.bytes, `in the first one, for ${id}`, 'in this one'),
@@ -80,6 +92,15 @@ export class StateComparison {
   /** Records the nondeterministic globals that a method used at `index`. */
   recordGlobals(method: string, globals: Iterable<string>, index: number): void {
     for (const name of globals) this.#used.set(`${method} uses ${name}`, index);
+  }
+
+  /** The first object that a command modified while two snapshot items shared it. */
+  get sharing(): ModifiedSharing | null {
+    return this.#sharing;
+  }
+
+  recordSharing(sharing: ModifiedSharing): void {
+    this.#sharing ??= sharing;
   }
 
   /** Records that a snapshot covers the log up to `index`. */
@@ -118,7 +139,7 @@ export class StateComparison {
 
   /** Compares two states that should be equal after the entry described by `last`. */
   compare(a: MachineState, b: MachineState, last: () => string): void {
-    if (bytesEqual(a.bytes, b.bytes)) return;
+    if (isSameState(a.bytes, b.bytes)) return;
     const isSame = a.id === b.id;
     this.report(
       isSame
@@ -137,6 +158,7 @@ export class StateComparison {
       return `${what}, last at entry ${index}: ${advice}`;
     });
     const pasts = [a, b].filter(({ past }) => past !== '').map(({ id, past }) => `${id} ${past}`);
+    if (pasts.length > 0 && this.#sharing !== null) pasts.push(describeSharing(this.#sharing));
     if (used.length > 0 || pasts.length > 0) return [...used, ...pasts];
     return [
       'apply() must be deterministic: it may depend only on the state and the entry, not on ' +

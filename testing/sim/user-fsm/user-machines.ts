@@ -1,4 +1,3 @@
-import { bytesEqual } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
@@ -8,7 +7,8 @@ import { checkStateMachine } from '../check-options.ts';
 import { enterPlatform, type SimPlatform } from '../world/platform.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import { firstDifference } from './first-difference.ts';
-import { type MachineState, StateComparison } from './state-comparison.ts';
+import { describeSharing } from './shared-objects.ts';
+import { isSameState, type MachineState, StateComparison } from './state-comparison.ts';
 import { WatchedFSM } from './watched-fsm.ts';
 
 /** The maximum wall-clock skew of a server. */
@@ -110,10 +110,11 @@ export class UserMachines<F extends FSM> {
     const fresh = this.start(id, process);
     const initial = await fresh.currentState();
     const expected = await fresh.load(initial.bytes, meta);
+    await this.#checkSharing(fresh, meta);
     const used = this.start(id, process);
     await used.load(last, { index, term });
     const actual = await used.load(initial.bytes, meta);
-    if (bytesEqual(actual, expected)) return;
+    if (isSameState(actual, expected)) return;
     this.#comparison.report(
       `${id} restored a snapshot of the initial state, but kept a part of its old state`,
       firstDifference(expected, actual, 'in a new state machine', 'after restore()'),
@@ -125,6 +126,21 @@ export class UserMachines<F extends FSM> {
   skipTime(ms: number, processes: readonly (SimProcess | null)[]): void {
     this.#skippedMs += ms;
     for (const process of processes) process?.jump(ms);
+  }
+
+  /**
+   * Checks that an object which a command modified while two items shared it is still one object
+   * after a restore. The states may never have differed, if no server restored at the right time.
+   */
+  async #checkSharing(machine: WatchedFSM, meta: RestoreReader['meta']): Promise<void> {
+    const { sharing } = this.#comparison;
+    if (sharing === null) return;
+    await machine.load(sharing.bytes, meta);
+    if (machine.isShared(sharing.paths)) return;
+    this.#comparison.report(
+      'restore() turns one object into two, so later commands modify only one of them',
+      describeSharing(sharing),
+    );
   }
 
   /** Creates a process's simulated globals, with its own clock skew and random stream. */

@@ -1,4 +1,3 @@
-import { bytesEqual } from '../../../internal/bytes.ts';
 import { requireSync } from '../../../internal/callbacks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
@@ -18,11 +17,18 @@ import {
 import { copyLog, type Log, type MaybePromise } from '../../../raft/ports/log.ts';
 import type { RestoreReader } from '../../../raft/ports/snapshot.ts';
 import { StateReader } from '../../../raft/state-reader.ts';
+import { TypedFSM } from '../../../raft/typed/typed-fsm.ts';
 import { persistToBytes } from '../../fake/fake-snapshot.ts';
 import { allBytes } from '../../kit/all-bytes.ts';
 import { enterPlatform, type SimPlatform } from '../world/platform.ts';
 import { firstDifference } from './first-difference.ts';
-import { describeEntries, type MachineState, type StateComparison } from './state-comparison.ts';
+import { SharedObjects } from './shared-objects.ts';
+import {
+  describeEntries,
+  isSameState,
+  type MachineState,
+  type StateComparison,
+} from './state-comparison.ts';
 
 /** The maximum delay before a snapshot is persisted, which lets entries be applied meanwhile. */
 const MAX_WRITE_DELAY_MS = 30;
@@ -118,6 +124,8 @@ export class WatchedFSM implements FSM {
   #open: OpenSnapshot | null = null;
   /** Describes the pending call, if any. */
   #running: (() => string) | null = null;
+  /** The objects that the items of the last captured state share. */
+  #shared = new SharedObjects();
 
   /** @param past a note on any restart that led to the current state */
   constructor(
@@ -157,6 +165,11 @@ export class WatchedFSM implements FSM {
     return this.#state;
   }
 
+  /** True if the items of the last captured state have the same object at these paths. */
+  isShared(paths: string): boolean {
+    return this.#shared.has(paths);
+  }
+
   apply(log: Log): Promise<unknown> {
     return this.#applyAndCheck('apply()', [log], () => this.#fsm.apply(log));
   }
@@ -170,7 +183,7 @@ export class WatchedFSM implements FSM {
       const bytes = await this.#write(snapshot);
       if (this.#open === open) this.#open = null;
       this.#comparison.snapshotTaken(bytes, index);
-      if (state !== null && !bytesEqual(state, bytes)) {
+      if (state !== null && !isSameState(state, bytes)) {
         this.#comparison.report(
           `a snapshot that ${this.#id} took when it had ${last()} includes later entries`,
           firstDifference(state, bytes, 'when taken', 'in the snapshot'),
@@ -194,7 +207,7 @@ export class WatchedFSM implements FSM {
   async restore(reader: RestoreReader): Promise<void> {
     const bytes = await allBytes(reader);
     const state = await this.load(bytes, reader.meta);
-    if (bytesEqual(state, bytes)) return;
+    if (isSameState(state, bytes)) return;
     this.#comparison.report(
       `${this.#id} ${this.#last()}, but its state differs from the snapshot`,
       firstDifference(bytes, state, 'in the snapshot', 'after restore()'),
@@ -241,7 +254,11 @@ export class WatchedFSM implements FSM {
     this.#lastIndex = logs.at(-1)?.index ?? 0;
     this.#last = () => `applied ${describeEntries(copies)}`;
     this.#comparison.recordGlobals(method, this.#platform.used, this.#lastIndex);
+    const [bytes, shared] = [this.#state, this.#shared];
     const state = this.#describe(await this.#captureState());
+    const paths = shared.findModified(this.#shared);
+    if (paths !== null && bytes !== null)
+      this.#comparison.recordSharing({ paths, entries: describeEntries(copies), bytes });
     this.#comparison.applied(state, copies);
     const results = method === 'applyBatch()' && Array.isArray(response) ? response : [response];
     for (const [at, log] of copies.entries()) this.#comparison.checkResult(state, log, results[at]);
@@ -272,7 +289,7 @@ export class WatchedFSM implements FSM {
     const before = this.#state;
     const bytes = await this.#captureState();
     if (before === null) this.#comparison.checkInitialState(this.#describe(bytes));
-    else if (!bytesEqual(before, bytes)) {
+    else if (!isSameState(before, bytes)) {
       this.#comparison.report(
         `the state machine of ${this.#id} changed outside apply() after it had ${this.#last()}`,
         firstDifference(before, bytes, 'originally', 'before the next call'),
@@ -284,7 +301,12 @@ export class WatchedFSM implements FSM {
   async #captureState(): Promise<Uint8Array> {
     if (this.#open !== null) await this.#open.bytes();
     this.#platform.used.clear();
+    const shared = new SharedObjects();
+    const typed = this.#fsm instanceof TypedFSM ? this.#fsm : null;
+    typed?.watchItems((item) => shared.addItem(item));
     const bytes = await this.#write(await this.#takeSnapshot());
+    typed?.watchItems(null);
+    this.#shared = shared;
     this.#comparison.recordGlobals('snapshot()', this.#platform.used, this.#lastIndex);
     this.#state = bytes;
     return bytes;

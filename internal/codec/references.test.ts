@@ -1,0 +1,102 @@
+import { deepStrictEqual } from 'node:assert';
+import { expect, it } from 'vitest';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
+import { Timestamp } from '../time/timestamp.ts';
+import { msgpackCodec } from './msgpack-codec.ts';
+
+const { encode, decode, encodeItem, decodeItem, withoutSharing } = msgpackCodec;
+const roundTrip = <T>(item: T): T => Object(decodeItem(encodeItem(item)));
+
+/** Describes a value's contents and which of its objects are the same. */
+function observe(value: unknown, numbers = new Map<object, number>()): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (numbers.has(value)) return `object ${numbers.get(value)}`;
+  numbers.set(value, numbers.size);
+  const entries = Object.entries(value).map(([key, part]) => [key, observe(part, numbers)]);
+  return [value.constructor.name, value instanceof Date ? value.getTime() : null, entries];
+}
+
+const NEW_OBJECTS: readonly (() => object)[] = [
+  () => ({}),
+  () => [],
+  () => ({ big: 2n ** 70n, text: '\ud83d', zero: -0, none: undefined }),
+  () => new Date(5),
+  () => new Date(Number.NaN),
+  () => new Timestamp(1, 2),
+  () => Buffer.of(1),
+  () => Uint8Array.of(2),
+];
+
+/** Objects that refer to each other at random, with the keys that the decoder treats specially. */
+const anyGraph = fc
+  .tuple(
+    fc.array(fc.constantFrom(...NEW_OBJECTS), { minLength: 1, maxLength: 100, size: 'max' }),
+    fc.array(fc.tuple(fc.nat(), fc.nat(), fc.constantFrom('a', 'b', '7', '__proto__', '\ufeff')), {
+      size: 'medium',
+    }),
+  )
+  .map(([makers, edges]) => {
+    const objects = makers.map((make) => make());
+    for (const [from, to, key] of edges) {
+      const [holder, value] = [from, to].map((at) => objects[at % objects.length]);
+      if (Array.isArray(holder)) holder.push(value);
+      else if (holder?.constructor === Object)
+        Object.defineProperty(holder, key, { value, enumerable: true, writable: true });
+    }
+    return objects;
+  });
+
+it('restores shared objects and cycles, and writes them to the same bytes again', () => {
+  const property = fc.property(anyGraph, (item) => {
+    const bytes = encodeItem(item).slice();
+    const restored = decodeItem(bytes);
+    deepStrictEqual(observe(restored), observe(item));
+    deepStrictEqual(encodeItem(restored), bytes);
+  });
+  fc.assert(property, runs(100));
+});
+
+it('numbers objects in the order of their bytes when containers are copied lazily', () => {
+  const [date, bytes, record] = [new Date(1), Buffer.of(1), { a: 1 }];
+  const item = [new Array(70_000).fill(0), [{}, record, date, bytes], bytes, date, record] as const;
+  const [, inner, ...outer] = roundTrip(item);
+  expect(inner).toEqual(item[1]);
+  expect(outer.map((one) => inner.indexOf(one))).toEqual([3, 2, 1]);
+});
+
+it('writes a value without sharing as it would without references', () => {
+  const frozen = Object.freeze({ list: Object.freeze([1]) });
+  const item = [NEW_OBJECTS.map((make) => make()), frozen, frozen];
+  expect(encodeItem(item).slice()).toEqual(withoutSharing.encodeItem(item));
+});
+
+it('copies a frozen object, but not the mutable objects inside it', () => {
+  const frozen = Object.freeze({ list: [1] });
+  const last = {};
+  const [a, b, ...rest] = roundTrip([frozen, frozen, last, last] as const);
+  expect([a === b, a.list === b.list, rest[0] === rest[1]]).toEqual([false, true, true]);
+});
+
+it('restores a cycle unless all of its objects are frozen', () => {
+  const children: object[] = [];
+  const parent = Object.freeze({ children, a: 1, b: 2, c: 3 });
+  children.push(parent);
+  const restored = roundTrip(parent);
+  expect(Object(restored.children[0]).children).toBe(restored.children);
+  Object.freeze(children);
+  expect(() => encodeItem(parent)).toThrow('children[0]: a circular reference');
+});
+
+it('names an unsupported value inside a cycle', () => {
+  const children: object[] = [];
+  const parent = Object.freeze({ children, tags: new Set() });
+  children.push(parent);
+  expect(() => encodeItem(parent)).toThrow('children[0].tags: a Set');
+});
+
+it('still copies shared objects in a command, and rejects a reference there', () => {
+  const shared = {};
+  const [a, b] = Object(decode(encode([shared, shared])));
+  expect(a).not.toBe(b);
+  expect(() => decode(encodeItem([shared, shared]))).toThrow('a key must be a string');
+});

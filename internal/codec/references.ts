@@ -1,0 +1,83 @@
+/**
+ * Preserves the objects that a value contains more than once, including cycles. Every array, object,
+ * date and byte array has a number: its position among them in the encoding, starting at 0. A later
+ * occurrence is encoded as that number, so a value without sharing has no extra bytes.
+ */
+
+import { MsgpackError } from '../msgpack/error.ts';
+import { isDate } from '../type-guards.ts';
+
+/** For this many objects, searching an array is faster than creating a `Map`. */
+const MAX_LISTED = 64;
+/** A `Map` throws beyond 2^24 entries. */
+const MAX_MAP_SIZE = 2 ** 24;
+
+/** Numbers the objects of one value. The encoder must visit them in the order of their bytes. */
+export class ObjectNumbers {
+  /** The first objects, until they move to `#map`. */
+  readonly #listed: object[] = [];
+  #map: Map<object, number> | null = null;
+  readonly #fullMaps: Map<object, number>[] = [];
+  #count = 0;
+
+  /**
+   * Returns the number of an object that is already encoded. Otherwise, gives it the next number and
+   * returns -1. A frozen object is encoded again, because no command can modify it.
+   */
+  visit(value: object): number {
+    const number = this.#find(value);
+    if (number >= 0 && !Object.isFrozen(value)) return number;
+    this.#add(value);
+    return -1;
+  }
+
+  #find(value: object): number {
+    if (this.#map === null) return this.#listed.indexOf(value);
+    const number = this.#map.get(value);
+    if (number !== undefined || this.#fullMaps.length === 0) return number ?? -1;
+    return this.#fullMaps.find((map) => map.has(value))?.get(value) ?? -1;
+  }
+
+  #add(value: object): void {
+    if (this.#map === null) {
+      if (this.#listed.push(value) === MAX_LISTED)
+        this.#map = new Map(this.#listed.map((one, number) => [one, number]));
+    } else if (this.#map.set(value, this.#count).size === MAX_MAP_SIZE) {
+      this.#fullMaps.push(this.#map);
+      this.#map = new Map();
+    }
+    this.#count += 1;
+  }
+}
+
+/** A decoded reference, until {@link resolveReferences} replaces it. */
+export class Reference {
+  readonly number: number;
+
+  constructor(number: number) {
+    this.number = number;
+  }
+}
+
+/** Replaces each {@link Reference} in a decoded value. Throws a `MsgpackError` for an invalid one. */
+export function resolveReferences(value: unknown, objects: object[] = []): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (value instanceof Reference) {
+    const target = objects[value.number];
+    if (target !== undefined) return target;
+    throw new MsgpackError(`reference ${value.number} does not name an earlier object`);
+  }
+  objects.push(value);
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index += 1) {
+      value[index] = resolveReferences(value[index], objects);
+    }
+  } else if (!ArrayBuffer.isView(value) && !isDate(value)) {
+    const fields: Record<string, unknown> = Object(value);
+    for (const key of Object.keys(fields)) {
+      const part = fields[key];
+      if (typeof part === 'object') fields[key] = resolveReferences(part, objects);
+    }
+  }
+  return value;
+}
