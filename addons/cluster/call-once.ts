@@ -7,11 +7,13 @@ import { asError, hasCode } from '../../raft/internal.ts';
 import { AdminClient } from '../admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../admin/requests/bodies.ts';
 import type { AdminRequest } from '../admin/requests/request.ts';
+import { STATUS } from '../admin/requests/status.ts';
 import type { LocalServer } from './local-server.ts';
-import { IDENTIFY, type Identity, REQUEST_TIMEOUT_MS } from './requests.ts';
+import { IDENTIFY, type Identity, META, REQUEST_TIMEOUT_MS } from './requests.ts';
 
 /** The timeout of requests that a server answers immediately. */
 const IDENTIFY_TIMEOUT_MS = 2000;
+const IMMEDIATE_KINDS = [IDENTIFY.kind, META.kind, STATUS.kind];
 
 /** A server that speaks Raft, but not the requests of a cluster. */
 export class UnsupportedServerError extends RaftError {
@@ -27,6 +29,14 @@ export class UnsupportedServerError extends RaftError {
     this.mayBeGo = mayBeGo;
     this.serverID = serverID;
   }
+}
+
+/** True if a server answered that it does not know a request. */
+export function isUnknownRequest(error: unknown): boolean {
+  if (hasCode(error, 'ERR_UNKNOWN_REQUEST')) return true;
+  // Releases without that code say so only in the message.
+  const { message } = asError(error);
+  return hasCode(error, 'ERR_MALFORMED_MESSAGE') && message.includes(': unknown request kind ');
 }
 
 /** Runs `use` with a new client, which closes when it returns or `signal` is aborted. */
@@ -62,7 +72,7 @@ export async function detectingUnsupported<T>(
     try {
       return await send();
     } catch (error) {
-      const isUnknown = asError(error).message.includes('unknown request kind');
+      const isUnknown = isUnknownRequest(error);
       if (!isUnknown && !hasCode(error, 'ERR_CONNECTION_LOST')) throw error;
       const probe = await withClient(local, signal, (client) =>
         client.probe(address, IDENTIFY_TIMEOUT_MS),
@@ -85,7 +95,7 @@ export function callOnce<Params, Result>(
   params: Params,
   signal: AbortSignal,
 ): Promise<Result> {
-  const timeoutMs = kind === IDENTIFY.kind ? IDENTIFY_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
+  const timeoutMs = IMMEDIATE_KINDS.includes(kind) ? IDENTIFY_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
   const request = { kind, body: encodeBody(params), timeoutMs };
   return detectingUnsupported(local, address, signal, () =>
     withClient(local, signal, async (client) =>

@@ -1,24 +1,43 @@
-import type { ApplyFuture, Future, Timeout } from '../../index.ts';
+import type {
+  ApplyFuture,
+  Future,
+  LeaderInfo,
+  MaybePromise,
+  Server,
+  Timeout,
+} from '../../index.ts';
 import type { JoinOptions } from './join.ts';
 import type { Seeds } from './seeds.ts';
+
+/** Options for {@link serveCluster}. */
+export interface ClusterOptions<Meta> {
+  /**
+   * What this server tells the others about itself, such as its HTTP address: a plain object of at
+   * most 4 KiB as MessagePack. It is copied, and never stored or replicated. Default: `{}`.
+   */
+  readonly meta?: Meta | undefined;
+}
 
 /**
  * The operations that work on any server; see {@link serveCluster}. Unlike on a `Raft` node, a
  * timeout limits the whole call, including the wait for a leader. It is in milliseconds, and 0 means
  * no limit. An invalid argument throws `ERR_INVALID_ARGUMENT`. No Go equivalent.
  *
+ * @typeParam Meta the type of {@link ClusterOptions.meta}. Nothing checks that the others' matches
  * @experimental
  */
-export interface ClusterMember {
+export interface ClusterMember<Meta = Record<string, unknown>> {
   /**
    * Creates a cluster with this server as its only voter, once every seed confirms that it is empty.
    * Call it once, on one server, when an operator asks for it. If every start called it, servers
-   * that all lost their data would silently begin again.
+   * that all lost their data would silently begin again. `quorate init` does the same, with the
+   * seeds of a waiting `join`.
    *
    * @param seeds all the other servers that could belong to a cluster; each must be running
    * @param timeout default: 10,000
    * @returns a future. Errors: `ERR_CANT_BOOTSTRAP` if this server or a seed has data, `ERR_TIMEOUT`
-   *   if a seed does not respond, `ERR_INVALID_ADDRESS`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
+   *   if a seed does not respond, `ERR_INVALID_ADDRESS` if a seed is malformed or its server
+   *   advertises another address, as behind a load balancer, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
    */
   init(seeds: Seeds, timeout?: Timeout): Future<void>;
 
@@ -56,8 +75,53 @@ export interface ClusterMember {
    *
    * @param timeout default: 10,000
    * @returns a future for the index that the FSM has reached. Every failure is safe to retry:
-   *   `ERR_TIMEOUT`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`, `ERR_RESOURCE_EXHAUSTED`, or
+   *   `ERR_TIMEOUT`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`, `ERR_RESOURCE_EXHAUSTED`, `ERR_REMOVED`, or
    *   `ERR_UNSUPPORTED_PROTOCOL` if the leader is a Go server or has not called `serveCluster`
    */
   readIndex(timeout?: Timeout): Future<number>;
+
+  /**
+   * Waits for a leader, and returns it with its `meta`, which is cached for the term. Like
+   * `raft.leaderWithID()`, it can name a leader that has just failed.
+   *
+   * @param timeout default: 10,000
+   * @returns a future. `meta` is `null` if the leader runs Go, an older release, or no
+   *   `serveCluster`. Errors: `ERR_TIMEOUT`, `ERR_REMOVED`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
+   */
+  leader(timeout?: Timeout): Future<LeaderInfo & { meta: Meta | null }>;
+
+  /**
+   * Lists the servers in this server's configuration, and asks each for its `meta`. It needs no
+   * leader, so call {@link ClusterMember.readIndex} first if the list must be current.
+   *
+   * @param timeout default: 10,000
+   * @returns a future. `meta` is `null` for a server that cannot tell, is silent for 2 seconds, or
+   *   has not answered by the timeout. Errors: `ERR_TIMEOUT` if this server has not joined,
+   *   `ERR_REMOVED`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
+   */
+  members(timeout?: Timeout): Future<(Server & { meta: Meta | null })[]>;
+
+  /**
+   * Starts `job` in each term that this server leads, once the FSM has applied every earlier entry.
+   * Its signal is aborted when the leadership ends or the node shuts down, and the next run waits
+   * until it has returned. Separate calls are independent. **It is not a lock:** a deposed leader's
+   * job can still be running when its successor's starts.
+   *
+   * @returns the job's result or error, if it finished without being aborted; it then does not run
+   *   again. Resolves to `undefined` once the node shuts down and the job has returned
+   */
+  whileLeader<T>(job: (signal: AbortSignal) => MaybePromise<T>): Promise<T | undefined>;
+
+  /**
+   * Hands over the leadership, removes this server, and resolves once that has committed, or at once
+   * if it already has. The node keeps running, whatever `shutdownOnRemove` says, so shut it down
+   * next. It needs the same permission as a new server's join.
+   *
+   * @param timeout default: 10,000
+   * @returns a future. Errors: `ERR_NO_QUORUM` if this is the last voter or too few others respond,
+   *   `ERR_UNSUPPORTED_PROTOCOL` if a Go server leads, `ERR_PERMISSION_DENIED`,
+   *   `ERR_UNAUTHENTICATED`. After `ERR_TIMEOUT`, `ERR_ABORTED` or `ERR_RAFT_SHUTDOWN`, the removal
+   *   may still commit
+   */
+  leave(timeout?: Timeout): Future<void>;
 }

@@ -6,7 +6,7 @@
  * @packageDocumentation
  */
 
-export type { ClusterMember } from './cluster-member.ts';
+export type { ClusterMember, ClusterOptions } from './cluster-member.ts';
 export type { JoinOptions } from './join.ts';
 export type { Seeds } from './seeds.ts';
 export { serveCluster } from './serve-cluster.ts';

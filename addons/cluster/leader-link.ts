@@ -14,9 +14,9 @@ import {
   encodeBatch,
   MAX_BATCH_COMMANDS,
 } from './batch-format.ts';
-import { detectingUnsupported, UnsupportedServerError } from './call-once.ts';
-import { dialAddress, type LocalServer } from './local-server.ts';
-import { type Addressee, APPLY, HELLO, READ_INDEX, REQUEST_TIMEOUT_MS } from './requests.ts';
+import { detectingUnsupported, isUnknownRequest, UnsupportedServerError } from './call-once.ts';
+import { addresseeOf, dialAddress, type LocalServer } from './local-server.ts';
+import { type Addressee, APPLY, HELLO, META, READ_INDEX, REQUEST_TIMEOUT_MS } from './requests.ts';
 
 /** How long calls fail without asking again. A Go server logs an error for every greeting. */
 const UNSUPPORTED_MS = 1000;
@@ -37,6 +37,7 @@ export class LeaderLink {
   readonly #retired = new AbortController();
   readonly #closed: Deferred<void> = newDeferred();
   #unsupportedUntilMs: number | null = null;
+  #meta: Promise<Uint8Array | null> | null = null;
   #batches = 0;
   #idle: Deferred<void> | null = null;
 
@@ -47,9 +48,7 @@ export class LeaderLink {
     this.#term = raft.currentTerm();
     this.#clusterID = raft.clusterID();
     this.#address = dialAddress(local, leader);
-    const via = { id: local.id, address: local.address };
-    const addressee: Addressee = { id: leader.id, clusterID: this.#clusterID, via };
-    this.#addressee = encodeBody(addressee);
+    this.#addressee = encodeBody(addresseeOf(local, leader));
     this.#client = new RequestClient({
       layer: {
         dial: (...target) =>
@@ -111,6 +110,18 @@ export class LeaderLink {
     return await this.#untilRetired(this.#call(READ_INDEX));
   }
 
+  /** Asks once for the leader's `meta`. Resolves with `null` if it does not know the request. */
+  meta(): Promise<Uint8Array | null> {
+    this.#meta ??= this.greeted
+      .then(() => this.#untilRetired(this.#call(META)))
+      .catch((error: unknown) => {
+        if (error instanceof UnsupportedServerError || isUnknownRequest(error)) return null;
+        this.#meta = null;
+        throw error;
+      });
+    return this.#meta;
+  }
+
   /**
    * Fails the pending reads, so that they can try the next leader. Writes cannot: they keep waiting
    * for this one.
@@ -141,7 +152,7 @@ export class LeaderLink {
     }
   }
 
-  async #call({ kind, name, readResult }: AdminRequest<Addressee, number>): Promise<number> {
+  async #call<T>({ kind, name, readResult }: AdminRequest<Addressee, T>): Promise<T> {
     const body = await this.#client.call(this.#address, kind, this.#addressee, REQUEST_TIMEOUT_MS);
     return decodeBody(name, body, readResult);
   }

@@ -3,10 +3,9 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { asError } from '../../raft/internal.ts';
 import { requireLeader, watchLeader } from '../forwarding/leader.ts';
 import { LeaderLink } from './leader-link.ts';
-import { isMember, type LocalServer } from './local-server.ts';
+import { assertMember, assertNotRemoved, type LocalServer } from './local-server.ts';
 
 const NO_LEADER = 'no leader is known';
-const NOT_A_MEMBER = 'this server is not a member, or has not caught up yet';
 
 /** Decides where this server's calls go. */
 export class LeaderRoute {
@@ -49,10 +48,11 @@ export class LeaderRoute {
     const { raft, closing } = this.#local;
     if (closing.aborted) throw asError(closing.reason);
     if (this.isLocal) return null;
+    assertNotRemoved(this.#local);
     const leader = requireLeader(raft, NO_LEADER);
     if (this.#link?.serves(leader) === true) return this.#link;
     this.#retire();
-    if (!isMember(this.#local)) throw new RaftError('ERR_NO_LEADER', NOT_A_MEMBER);
+    assertMember(this.#local);
     const link = new LeaderLink(this.#local, leader);
     this.#link = link;
     this.#links.add(link);

@@ -2,10 +2,11 @@ import type { ApplyFuture } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { copyEntryData } from '../../internal/slab.ts';
 import { runMicrotask } from '../../internal/time/microtask.ts';
-import { asError } from '../../raft/internal.ts';
+import { asError, errors } from '../../raft/internal.ts';
 import { decodeBody } from '../admin/requests/bodies.ts';
 import { type Caller, createHandler, type Handler } from '../admin/requests/request.ts';
 import { type CommandResult, decodeBatch, encodeResults, maxBatchBytes } from './batch-format.ts';
+import { drain } from './drain.ts';
 import type { LocalServer } from './local-server.ts';
 import {
   APPLY,
@@ -37,6 +38,7 @@ export class LeaderService {
   /** The connections over which followers forward. */
   readonly #followers = new Set<Promise<void>>();
   #unfinished = 0;
+  #pauses = 0;
 
   constructor(local: LocalServer) {
     this.#local = local;
@@ -50,6 +52,22 @@ export class LeaderService {
   /** True while a follower has a connection on which a write could be on its way. */
   get hasFollowers(): boolean {
     return this.#followers.size > 0;
+  }
+
+  /** Why no command may be proposed for the moment, or `null`. */
+  get pause(): Error | null {
+    return this.#pauses > 0 ? new errors.ErrLeadershipTransferInProgress() : null;
+  }
+
+  /** Finishes the proposed commands and holds back others, so that `work` leaves none in doubt. */
+  async whileIdle(work: () => Promise<void>): Promise<void> {
+    this.#pauses += 1;
+    try {
+      await drain(this.#local, () => this.isBusy);
+      await work();
+    } finally {
+      this.#pauses -= 1;
+    }
   }
 
   /** Handles {@link HELLO}, {@link APPLY} and {@link READ_INDEX}. */
@@ -116,7 +134,7 @@ export class LeaderService {
   #refusal(): Error | null {
     const { raft, closing } = this.#local;
     if (closing.aborted) return new RaftError('ERR_NOT_LEADER', 'the leader is shutting down');
-    if (!raft.access.isBacklogged()) return null;
+    if (!raft.access.isBacklogged()) return this.pause;
     return new RaftError('ERR_ENQUEUE_TIMEOUT', 'the leader has too many waiting commands');
   }
 

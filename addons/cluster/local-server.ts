@@ -1,4 +1,5 @@
 import type { LeaderInfo, Raft, ServerAddress, ServerID } from '../../index.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { AdminTarget } from '../admin/requests/request.ts';
 
 /** This server. */
@@ -13,6 +14,10 @@ export interface LocalServer extends Pick<AdminTarget, 'clock' | 'logger' | 'dia
   readonly closing: AbortSignal;
   /** How many `init` calls are checking the other servers, or writing the first entry. */
   initializing: number;
+  /** How many `join` calls are pending. */
+  joining: number;
+  /** Its configuration index when another server confirmed its removal; `null` if none has. */
+  removedAfter: number | null;
 }
 
 /** Returns the address to dial for a server, which the transport's address provider may override. */
@@ -27,4 +32,35 @@ export function dialAddress({ raft }: LocalServer, { id, address }: LeaderInfo):
  */
 export function isMember({ raft, id }: LocalServer): boolean {
   return raft.status().members.some((member) => member.id === id);
+}
+
+/** True if this server knows that its removal has committed. Cheap unless it was ever removed. */
+export function isRemoved(local: LocalServer): boolean {
+  const { raft, id, removedAfter } = local;
+  if (removedAfter === null && !raft.access.wasRemoved(id)) return false;
+  const { configurationIndex, commitIndex, lastIndex, leader } = raft.status();
+  const isListed = isMember(local);
+  // It has been added again.
+  if (isListed && configurationIndex > (removedAfter ?? 0)) local.removedAfter = null;
+  if (isListed || removedAfter !== null) return local.removedAfter !== null;
+  // A server that was reset replays its own removal, but then receives further entries.
+  const isReplaying = local.joining > 0 || (leader !== '' && lastIndex > configurationIndex);
+  return configurationIndex <= commitIndex && !isReplaying;
+}
+
+/** Throws `ERR_REMOVED` if {@link isRemoved}. */
+export function assertNotRemoved(local: LocalServer): void {
+  if (isRemoved(local)) throw new RaftError('ERR_REMOVED', 'this server was removed');
+}
+
+/** Also throws `ERR_NO_LEADER` if this server may yet become a member. */
+export function assertMember(local: LocalServer): void {
+  assertNotRemoved(local);
+  if (isMember(local)) return;
+  throw new RaftError('ERR_NO_LEADER', 'this server is not a member, or has not caught up yet');
+}
+
+/** Addresses a request to a member of this server's cluster. */
+export function addresseeOf({ raft, id, address }: LocalServer, member: LeaderInfo) {
+  return { id: member.id, clusterID: raft.clusterID(), via: { id, address } };
 }

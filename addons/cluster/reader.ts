@@ -1,16 +1,17 @@
 import type { Future, Timeout } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { captureAsyncContext } from '../../internal/time/async-context.ts';
-import { asError, SettableFuture } from '../../raft/internal.ts';
-import { retry } from '../forwarding/retry.ts';
+import { asError, hasCode, SettableFuture } from '../../raft/internal.ts';
 import { SharedReads } from '../forwarding/shared-reads.ts';
 import type { LeaderRoute } from './leader-route.ts';
-import type { LocalServer } from './local-server.ts';
-import { isFinal, RETRY_INTERVAL_MS } from './retry-policy.ts';
+import { assertNotRemoved, type LocalServer } from './local-server.ts';
+import { retryCall } from './retry-policy.ts';
 
 /** The same limit as the node has for its own reads. */
 const MAX_READS = 65_536;
 const MAX_REQUESTS = 16;
+/** A server that is removed during a read never reaches the index. */
+const REMOVAL_CHECK_MS = 1000;
 
 /** Prepares this server's linearizable reads. */
 export class Reader {
@@ -34,7 +35,7 @@ export class Reader {
 
   /** See `ClusterMember.readIndex`. */
   readIndex(timeout: Timeout): Future<number> {
-    const { clock, closing } = this.#local;
+    const { clock } = this.#local;
     // If the result were delayed, a restore could begin to replace the state before it is read.
     const future = new SettableFuture<number>(clock, 'paced-by-operation');
     if (Math.max(this.#calls, this.#attempts) >= MAX_READS) {
@@ -47,22 +48,25 @@ export class Reader {
       this.#calls -= 1;
     });
     const failure = 'the read was not confirmed';
-    const everyMs = (error: Error) => (isFinal(error) ? null : RETRY_INTERVAL_MS);
-    retry({ clock, closing, timeout, failure, everyMs }, () => this.#attempt(timeout)).then(
+    retryCall(this.#local, timeout, failure, () => this.#attempt(timeout, future)).then(
       (index) => future.succeed(index),
       (error: unknown) => future.fail(asError(error)),
     );
     return future;
   }
 
-  async #attempt(timeout: Timeout): Promise<number> {
+  async #attempt(timeout: Timeout, call: SettableFuture<number>): Promise<number> {
     const { raft } = this.#local;
     this.#attempts += 1;
     try {
       if (this.#route.isLocal) return await raft.readIndex(timeout);
       const index = await this.#shared.readIndex();
-      await raft.waitForApplied(index, timeout);
-      return index;
+      for (;;) {
+        const error = await raft.waitForApplied(index, REMOVAL_CHECK_MS).error();
+        if (error === null) return index;
+        assertNotRemoved(this.#local);
+        if (call.isSettled || !hasCode(error, 'ERR_READ_TIMEOUT')) throw error;
+      }
     } finally {
       this.#attempts -= 1;
     }

@@ -14,6 +14,7 @@ import {
 import { readNothing } from '../admin/requests/bodies.ts';
 import { type AdminRequest, adminRequest } from '../admin/requests/request.ts';
 import type { LocalServer } from './local-server.ts';
+import { readMeta } from './meta.ts';
 
 /**
  * How long a server may be silent. Never use a caller's timeout instead: a request that times out
@@ -69,6 +70,8 @@ export const IS_JOINED = peerRequest(73, 'confirm membership', readJoin, assertB
 export const JOIN = adminRequest(74, 'join', readJoin, readNothing);
 /** Asks any server who it is, and who leads. */
 export const IDENTIFY = peerRequest(75, 'identify', readNothing, readIdentity);
+/** Asks any server for its own `meta`. */
+export const META = peerRequest(79, 'meta', readAddressee, readMeta);
 
 /**
  * A member whose snapshot came from Go may never learn the ID that the others have. If only one side

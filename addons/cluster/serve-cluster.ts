@@ -1,33 +1,41 @@
-import { errors, Raft } from '../../index.ts';
-import { throwInvalid } from '../../internal/checks.ts';
+import { errors, type Future, Raft } from '../../index.ts';
+import { assertOptions, throwInvalid } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { sleep } from '../../internal/time/wait.ts';
-import { clockOf, loggerOf } from '../../raft/internal.ts';
+import { clockOf, hasCode, loggerOf } from '../../raft/internal.ts';
 import { canShare } from '../../transport/portable.ts';
 import type { Dialer } from '../admin/requests/admin-client.ts';
 import { tokenFromEnv } from '../admin/requests/token.ts';
 import { serveAdminWith } from '../admin/serve-admin.ts';
 import { readTimeout } from '../forwarding/call-timeout.ts';
+import { assertJob } from '../forwarding/job.ts';
 import { membershipHandlers } from './admit.ts';
-import type { ClusterMember } from './cluster-member.ts';
-import { init } from './init.ts';
+import type { ClusterMember, ClusterOptions } from './cluster-member.ts';
+import { Directory } from './directory.ts';
+import { DRAIN_INTERVAL_MS, drain } from './drain.ts';
+import { init, serveInit } from './init.ts';
 import { join } from './join.ts';
 import { LeaderRoute } from './leader-route.ts';
 import { LeaderService } from './leader-service.ts';
+import { leave } from './leave.ts';
 import type { LocalServer } from './local-server.ts';
+import { encodeMeta } from './meta.ts';
 import { Reader } from './reader.ts';
+import { whileLeader } from './while-leader.ts';
 import { Writer } from './writer.ts';
 
 /** Room for the partly received batches of all followers. */
 const INCOMPLETE_BYTES = 256 * 1024 * 1024;
-/** The limit for each wait of a shutdown. */
-const DRAIN_TIMEOUT_MS = 500;
-const DRAIN_INTERVAL_MS = 5;
 
-/** Waits briefly while `isBusy` holds. */
-async function drain({ clock }: LocalServer, isBusy: () => boolean): Promise<void> {
-  const deadlineMs = clock.monotonicMs() + DRAIN_TIMEOUT_MS;
-  while (isBusy() && clock.monotonicMs() < deadlineMs) await sleep(clock, DRAIN_INTERVAL_MS);
+/** After a restart, only a join can tell a server that its removal has committed. */
+function trackJoin(local: LocalServer, joined: Future<void>): Future<void> {
+  local.joining += 1;
+  void joined.error().then((error) => {
+    local.joining -= 1;
+    if (error === null) local.removedAfter = null;
+    if (hasCode(error, 'ERR_REMOVED')) local.removedAfter = local.raft.status().configurationIndex;
+  });
+  return joined;
 }
 
 /**
@@ -39,8 +47,8 @@ async function drain({ clock }: LocalServer, isBusy: () => boolean): Promise<voi
  * needs the permission of `quorate members add`: loopback, a member's certificate, or the same
  * `QUORATE_ADMIN_TOKEN` on both servers.
  *
- * Throws `ERR_INVALID_ARGUMENT` if the node has no `NetworkTransport`, or if `serveAdmin` or
- * `serveCluster` was already called for it.
+ * Throws `ERR_INVALID_ARGUMENT` if `meta` is invalid, if the node has no `NetworkTransport`, or if
+ * `serveAdmin` or `serveCluster` was already called for it.
  *
  * @example
  * ```ts
@@ -73,8 +81,12 @@ async function drain({ clock }: LocalServer, isBusy: () => boolean): Promise<voi
  *
  * @experimental
  */
-export function serveCluster(raft: Raft): ClusterMember {
+export function serveCluster<Meta extends object = Record<string, unknown>>(
+  raft: Raft,
+  options: ClusterOptions<Meta> = {},
+): ClusterMember<Meta> {
   if (!Raft.is(raft)) throwInvalid('raft', 'the node that newRaft() resolves with', raft);
+  const meta = encodeMeta(assertOptions('options', options, ['meta']).meta);
   const { config, trans } = raft.access.dependencies;
   if (!canShare(trans)) {
     const text = 'serveCluster() needs a node with a NetworkTransport, as from newTCPTransport()';
@@ -95,14 +107,24 @@ export function serveCluster(raft: Raft): ClusterMember {
     dialer,
     closing: closing.signal,
     initializing: 0,
+    joining: 0,
+    removedAfter: null,
   };
   const service = new LeaderService(local);
+  const route = new LeaderRoute(local);
+  const directory = new Directory<Meta>(local, route, meta);
+  const remoteInit = serveInit(local);
   const stopAccepting = () => closing.abort(new errors.ErrRaftShutdown());
   serveAdminWith(raft, {
     limits: { incompleteBytes: INCOMPLETE_BYTES },
     start(target) {
       Object.assign(dialer, target.dialer);
-      return [...service.handlers(), ...membershipHandlers(local)];
+      return [
+        ...service.handlers(),
+        ...membershipHandlers(local),
+        directory.handler,
+        remoteInit.handler,
+      ];
     },
     async close() {
       stopAccepting();
@@ -113,7 +135,6 @@ export function serveCluster(raft: Raft): ClusterMember {
       await route.close(closing.signal.reason);
     },
   });
-  const route = new LeaderRoute(local);
   const writer = new Writer(local, route, service);
   const reader = new Reader(local, route);
   raft.access.beforeHandover = () => {
@@ -124,8 +145,16 @@ export function serveCluster(raft: Raft): ClusterMember {
   void raft.stopped.then(stopAccepting);
   return {
     init: (seeds, timeout) => init(local, seeds, readTimeout(timeout)),
-    join: (seeds, options = {}) => join(local, seeds, options),
+    join: (seeds, wish = {}) =>
+      trackJoin(local, remoteInit.track(join(local, seeds, wish), seeds, wish)),
     apply: (command, timeout) => writer.apply(command, readTimeout(timeout)),
     readIndex: (timeout) => reader.readIndex(readTimeout(timeout)),
+    leader: (timeout) => directory.leader(readTimeout(timeout)),
+    members: (timeout) => directory.members(readTimeout(timeout)),
+    leave: (timeout) => leave(local, service, readTimeout(timeout)),
+    whileLeader(job) {
+      assertJob(job);
+      return whileLeader(raft, local, job);
+    },
   };
 }

@@ -117,7 +117,7 @@ export class Writer {
     try {
       link = this.#route.current();
     } catch (error) {
-      return this.#pauseAfter(asError(error));
+      return this.#refused(asError(error));
     }
     if (link !== this.#destination.link) {
       // The writes that a frozen leader holds must not keep others from its successor.
@@ -130,6 +130,8 @@ export class Writer {
   }
 
   #proposeHere(): void {
+    const { pause } = this.#service;
+    if (pause !== null) return this.#pauseAfter(pause);
     const destination = this.#destination;
     for (let next = this.#window.take(); next !== undefined; next = this.#window.take()) {
       const write = next;
@@ -147,10 +149,7 @@ export class Writer {
     this.#isGreeting = true;
     void link.greeted
       .catch((thrown: unknown) => {
-        const error = asError(thrown);
-        if (link !== this.#destination.link) return;
-        if (isFinal(error)) this.#failWaiting(error);
-        else this.#pauseAfter(error);
+        if (link === this.#destination.link) this.#refused(asError(thrown));
       })
       .then(() => {
         this.#isGreeting = false;
@@ -229,6 +228,11 @@ export class Writer {
       this.#window.pushUrgent(write);
       this.#pauseAfter(error);
     }
+  }
+
+  #refused(error: Error): void {
+    if (isFinal(error)) this.#failWaiting(error);
+    else this.#pauseAfter(error);
   }
 
   /** Sends nothing for a moment, or until there is a new leader. */

@@ -14,14 +14,19 @@ export function requireLeader(raft: RaftNode | null, reason: string): LeaderInfo
   throw new RaftError('ERR_NO_LEADER', reason);
 }
 
-/** Calls `changed` whenever a node learns of a leader, or with `null` when it loses one. */
-export function watchLeader(raft: RaftNode, changed: (leader: LeaderInfo | null) => void): void {
-  raft.registerObserver({
+/**
+ * Calls `changed` whenever a node learns of a leader, or with `null` when it loses one. Returns a
+ * function that stops the calls.
+ */
+export function watchLeader(raft: RaftNode, changed: (leader: LeaderInfo | null) => void) {
+  const observer: Parameters<RaftNode['registerObserver']>[0] = {
     observe({ data }) {
       if (data.kind !== 'LeaderObservation') return;
       changed(data.leaderAddr === '' ? null : { id: data.leaderID, address: data.leaderAddr });
     },
-  });
+  };
+  raft.registerObserver(observer);
+  return () => raft.deregisterObserver(observer);
 }
 
 /**

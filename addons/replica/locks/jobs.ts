@@ -1,10 +1,5 @@
 import type { MaybePromise } from '../../../index.ts';
-import {
-  assertOptions,
-  describe,
-  invalidArgument,
-  throwInvalid,
-} from '../../../internal/checks.ts';
+import { assertOptions, describe } from '../../../internal/checks.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
@@ -12,6 +7,7 @@ import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { nextTurn } from '../../../internal/time/next-turn.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../forwarding/call-timeout.ts';
+import { assertJob, runJob } from '../../forwarding/job.ts';
 import type { Tick } from '../time/cluster-clock.ts';
 import type { RecordCommand } from './lock-command.ts';
 import { parseLockCall, parseOnceOptions, RESERVED_PREFIX } from './lock-options.ts';
@@ -123,16 +119,7 @@ export class Jobs {
       assertOptions('options', options, ['ttl']),
     );
     assertJob(job);
-    const run = async ({ signal, token }: Lock): Promise<{ readonly result: T } | null> => {
-      try {
-        const result = await job(signal, token);
-        return signal.aborted ? null : { result };
-      } catch (error) {
-        // A job that forwards its signal typically throws when aborted.
-        if (signal.aborted) return null;
-        throw error;
-      }
-    };
+    const run = ({ signal, token }: Lock) => runJob(signal, () => job(signal, token));
     try {
       for (;;) {
         const outcome = await this.#locks.hold({ ...call }, (lock) => lock && run(lock));
@@ -224,14 +211,6 @@ export class Jobs {
         if (!isSessionLost || !this.#locks.table.isHeld(command.token)) throw error;
       }
     }
-  }
-}
-
-function assertJob(job: unknown): void {
-  if (typeof job !== 'function') throwInvalid('job', 'a function', job);
-  // Calling a generator function runs none of its body, yet the job would be recorded as done.
-  if (/GeneratorFunction$/.test(Object(job)[Symbol.toStringTag] ?? '')) {
-    throw invalidArgument('job must be a plain or async function, got a generator function');
   }
 }
 

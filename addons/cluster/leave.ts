@@ -1,0 +1,108 @@
+/** Leaves through the requests of the CLI, which every release with an admin API knows. */
+
+import { type Future, type LeaderInfo, RaftState, type Timeout } from '../../index.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { escapeName, printable } from '../../internal/text.ts';
+import { sleep } from '../../internal/time/wait.ts';
+import { errors, futureOf, votersOf } from '../../raft/internal.ts';
+import { CHANGE_MEMBERS } from '../admin/requests/members.ts';
+import { STATUS } from '../admin/requests/status.ts';
+import { requireLeader, watchLeader } from '../forwarding/leader.ts';
+import { callOnce } from './call-once.ts';
+import { keepTrying } from './keep-trying.ts';
+import type { LeaderService } from './leader-service.ts';
+import { assertMember, dialAddress, isRemoved, type LocalServer } from './local-server.ts';
+import { RETRY_INTERVAL_MS } from './retry-policy.ts';
+
+/** Throws unless the answer is from `server`, and not from its namesake in another cluster. */
+async function statusOf(local: LocalServer, server: LeaderInfo, signal: AbortSignal) {
+  const status = await callOnce(local, dialAddress(local, server), STATUS, null, signal);
+  const [own, its] = [local.raft.clusterID(), status.clusterID];
+  if (status.id === escapeName(server.id) && (its === own || !its || !own)) return status;
+  throw new RaftError('ERR_PEER_ID_MISMATCH', `another server has the address of ${server.id}`);
+}
+
+/** Resolves with the first server that `ask` succeeds for, or else throws `ERR_NO_LEADER`. */
+function firstOf<T>(servers: readonly T[], ask: (server: T) => Promise<unknown>, failure: string) {
+  return Promise.any(servers.map((server) => ask(server).then(() => server))).catch(() => {
+    throw new RaftError('ERR_NO_LEADER', failure);
+  });
+}
+
+async function handOver(local: LocalServer, service: LeaderService, signal: AbortSignal) {
+  const { raft, id, clock } = local;
+  const others = votersOf(await raft.getConfiguration()).filter((voter) => voter.id !== id);
+  if (others.length === 0) {
+    throw new RaftError('ERR_NO_QUORUM', `${id} cannot leave, because it is the last voter`);
+  }
+  const { followers, commitIndex } = raft.status();
+  const current = others.filter((voter) =>
+    followers.some((one) => one.id === voter.id && one.matchIndex >= commitIndex),
+  );
+  // The node's own choice could be a Go server, which this one cannot ask for the removal.
+  const failure = 'no voter with an admin API is ready to take over the leadership';
+  const next = await firstOf(current, (voter) => statusOf(local, voter, signal), failure);
+  await service.whileIdle(async () => {
+    signal.throwIfAborted();
+    await raft.leadershipTransferToServer(next.id, next.address);
+  });
+  // After a longer pause, a successor that is also leaving would have handed the leadership back.
+  while (raft.leader() === '' && !signal.aborted) await sleep(clock, RETRY_INTERVAL_MS, signal);
+}
+
+/** Resolves once the removal has committed. */
+async function remove(local: LocalServer, service: LeaderService, signal: AbortSignal) {
+  const { raft, id, address } = local;
+  if (raft.state() === RaftState.Leader) await handOver(local, service, signal);
+  const own = raft.status();
+  /** Returns the request for the removal, or `null` if `server` knows that it has committed. */
+  const changeAt = async (server: LeaderInfo) => {
+    const status = await statusOf(local, server, signal);
+    const { members, configurationIndex: index, commitIndex, clusterID, term } = status;
+    const listed = members.find((member) => member.id === escapeName(id));
+    // An older configuration may predate this server's join.
+    if (!listed && index >= own.configurationIndex && index <= commitIndex) return null;
+    // A copy of a member must not remove the original.
+    if (listed?.address !== printable(address)) {
+      throw new RaftError('ERR_CONFIGURATION_CHANGED', `${server.id} does not list ${address}`);
+    }
+    return { action: 'remove', id, address, clusterID, term, configurationIndex: index } as const;
+  };
+  if (!raft.access.wasRemoved(id)) assertMember(local);
+  if (raft.leader() === '') {
+    // No leader contacts a removed server, so after a lost response it must ask the others.
+    const confirm = async (server: LeaderInfo) => (await changeAt(server)) && Promise.reject();
+    return void (await firstOf(own.members, confirm, 'no leader is known'));
+  }
+  const leader = requireLeader(raft, 'no leader is known');
+  // The leader would remove itself, and might shut down.
+  if (leader.id === id) throw new RaftError('ERR_LEADER', 'this server leads again');
+  const change = await changeAt(leader);
+  if (change === null) return;
+  // A leader that has failed would hold the request for as long as the whole call may take.
+  const lost = newDeferred<never>();
+  const stop = watchLeader(raft, () => lost.reject(new errors.ErrLeadershipLost()));
+  const changed = callOnce(local, dialAddress(local, leader), CHANGE_MEMBERS, change, signal);
+  await Promise.race([changed, lost.promise]).finally(stop);
+}
+
+/** See `ClusterMember.leave`. */
+export function leave(local: LocalServer, service: LeaderService, timeout: Timeout): Future<void> {
+  const left = keepTrying(local, {
+    timeout,
+    failure: 'this server did not leave',
+    waiting: 'waiting to leave the cluster',
+    finalCodes: ['ERR_NO_QUORUM', 'ERR_UNSUPPORTED_PROTOCOL'],
+    async attempt(ended) {
+      if (isRemoved(local)) return;
+      await remove(local, service, ended);
+      local.removedAfter = local.raft.status().configurationIndex;
+    },
+  });
+  // A leader that someone else removes meanwhile shuts down.
+  const done = left.catch((error: unknown) =>
+    isRemoved(local) ? undefined : Promise.reject(error),
+  );
+  return futureOf(done, local.clock);
+}

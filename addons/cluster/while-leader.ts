@@ -1,0 +1,62 @@
+import { type MaybePromise, type RaftNode, RaftState } from '../../index.ts';
+import { onAbort } from '../../internal/abort.ts';
+import { ownError } from '../../internal/own-error.ts';
+import type { TimerHandle } from '../../internal/time/clock.ts';
+import { nextTurn } from '../../internal/time/next-turn.ts';
+import { sleep } from '../../internal/time/wait.ts';
+import { errors } from '../../raft/internal.ts';
+import { runJob } from '../forwarding/job.ts';
+import { watchLeader } from '../forwarding/leader.ts';
+import type { LocalServer } from './local-server.ts';
+import { RETRY_INTERVAL_MS } from './retry-policy.ts';
+
+const STUCK_MS = 5000;
+const STUCK = 'a whileLeader() job ignores its aborted signal, and cannot restart until it returns';
+
+/** See `ClusterMember.whileLeader`. */
+export async function whileLeader<T>(
+  raft: RaftNode,
+  { id, clock, logger, closing }: Pick<LocalServer, 'id' | 'clock' | 'logger' | 'closing'>,
+  job: (signal: AbortSignal) => MaybePromise<T>,
+): Promise<T | undefined> {
+  let run = new AbortController();
+  let wake = (): void => {};
+  const end = (reason: Error): void => {
+    run.abort(ownError(reason));
+    wake();
+  };
+  // Observers can hear of a new role before `state()` shows it.
+  let leads = raft.state() === RaftState.Leader;
+  const stopWatching = watchLeader(raft, (leader) => {
+    leads = leader?.id === id;
+    if (leads) wake();
+    else end(new errors.ErrLeadershipLost());
+  });
+  const stopListening = onAbort(closing, () => end(closing.reason));
+  let warning: TimerHandle | undefined;
+  try {
+    while (!closing.aborted) {
+      run = new AbortController();
+      const { signal } = run;
+      if (!leads) await new Promise<void>((woken) => (wake = woken));
+      // A barrier also fails within a term, as during a transfer or a restore.
+      else if (await raft.barrier().error()) await sleep(clock, RETRY_INTERVAL_MS, signal);
+      else if (!signal.aborted) {
+        const stopWarning = onAbort(signal, () => {
+          warning = clock.setTimer(STUCK_MS, () => logger.warn({}, STUCK));
+        });
+        const outcome = await runJob(signal, () => job(signal)).finally(stopWarning);
+        warning?.cancel();
+        if (outcome !== null) return outcome.result;
+      }
+    }
+    // A caller that restarts the job in a loop must not keep the process from shutting down.
+    await nextTurn(clock);
+    return undefined;
+  } finally {
+    stopWatching();
+    stopListening();
+    // Whatever the job left running would not hear of the end of the term.
+    run.abort();
+  }
+}

@@ -1,0 +1,28 @@
+/** What the jobs of `singleton` and `whileLeader` have in common. */
+
+import type { MaybePromise } from '../../index.ts';
+import { invalidArgument, throwInvalid } from '../../internal/checks.ts';
+
+/** Throws `ERR_INVALID_ARGUMENT` unless calling `job` runs it. */
+export function assertJob(job: unknown): void {
+  if (typeof job !== 'function') throwInvalid('job', 'a function', job);
+  // Calling a generator function runs none of its body, yet the job would count as done.
+  if (/GeneratorFunction$/.test(Object(job)[Symbol.toStringTag] ?? '')) {
+    throw invalidArgument('job must be a plain or async function, got a generator function');
+  }
+}
+
+/** Runs a job once. Returns `null` if it was aborted, and so has to run again. */
+export async function runJob<T>(
+  signal: AbortSignal,
+  job: () => MaybePromise<T>,
+): Promise<{ readonly result: T } | null> {
+  try {
+    const result = await job();
+    return signal.aborted ? null : { result };
+  } catch (error) {
+    // A job that forwards its signal typically throws when aborted.
+    if (signal.aborted) return null;
+    throw error;
+  }
+}
