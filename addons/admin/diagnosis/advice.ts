@@ -1,4 +1,4 @@
-import type { ServerID } from '../../../index.ts';
+import type { ServerAddress, ServerID } from '../../../index.ts';
 import { cliCommand } from '../../../internal/shell-command.ts';
 import { printable } from '../../../internal/text.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
@@ -8,11 +8,6 @@ import type { Action, Advice, Step } from './diagnosis-types.ts';
 export const ASIDE_ADVICE =
   'if a reset left `aside` in the data directory, move it to another disk, or delete it if the ' +
   'other servers have all your data';
-
-/** The warning for every message that can lead to starting a Raft node without its data. */
-export const NEW_ID_ADVICE =
-  'give a Raft node that lost its data a new ID. Under its old ID, its peers cannot always tell ' +
-  'that it has forgotten writes. If Go servers are or were members, it needs a new address too';
 
 /** Creates a step. `text` must describe `actions` and identify `servers`. */
 export function step(text: string, actions: readonly Action[], servers: readonly ServerID[]): Step {
@@ -70,4 +65,10 @@ export function removalAdvice({ leader }: ClusterView, { id }: ServerView): Advi
 /** The advice for a server that is working through a backlog. */
 export function waitAdvice(id: ServerID): string {
   return `wait until ${id} has caught up. Do not restart it, stop another voter, or make it the leader`;
+}
+
+/** The advice for a cluster that has too few voters to tolerate a failure. */
+export function addVoterAdvice(leader: ServerAddress): string {
+  const add = cliInvocation('members add', leader, 'NEW-ID', 'NEW-ADDRESS');
+  return `start another voter. If it does not join automatically, run ${add}`;
 }

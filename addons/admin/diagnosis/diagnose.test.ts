@@ -427,6 +427,25 @@ it.each([
   );
 });
 
+it.each([
+  [1, RAFT_NODE, 'HEALTHY'],
+  [2, RAFT_NODE, 'AT RISK too-few-voters'],
+  [3, RAFT_NODE, 'HEALTHY'],
+  [2, {}, 'HEALTHY'],
+])('asks for a third voter only among Raft nodes (%d voters, %j)', (count, all, expected) => {
+  const { health, findings } = diagnoseCluster(clusterFixture({ all }, MEMBERS.slice(0, count)));
+  expect([health, ...findings.map(({ code }) => code)].join(' ')).toBe(expected);
+});
+
+it('says how to add a voter or create a cluster of Raft nodes', () => {
+  const two = MEMBERS.slice(0, 2);
+  expect(adviceOf({ all: RAFT_NODE }, two)).toContain('members add 10.0.0.1:7400 NEW-ID');
+  expect(adviceOf({ all: RAFT_NODE, a: GO }, two)).toBe('add a voter on a');
+  expect(adviceOf({ all: EMPTY_RAFT_NODE }, MEMBERS.slice(0, 1))).toMatch(
+    /only if the cluster is new, run .*quorate init 10.0.0.1:7400.*bootstrapCluster/,
+  );
+});
+
 it('does not wait for a nonvoter that started empty', () => {
   const members = [...MEMBERS, { id: 'd', address: 'd:1', suffrage: ServerSuffrage.Nonvoter }];
   const diagnosis = diagnoseCluster(clusterFixture({ d: { isNew: true } }, members));
@@ -481,15 +500,17 @@ it('leaves the steps of a recovery to the runbook', () => {
   expect(advice).not.toMatch(/stop [bc]|new ID|quorate (recover|reset)/);
 });
 
-it('advises checking the path of an empty replica, but a new ID for an empty Raft node', () => {
+it('advises checking the path of an empty replica, and the runbook for an empty Raft node', () => {
   expect(adviceOf({ c: NO_DATA })).toMatch(
     /^check the ID, data path and mount of c.*\nonly if its data is permanently lost.*members remove/,
   );
-  const replace = /if c ever had data, stop it, and follow \S+#a-disk-is-lost\n.*new ID/;
+  const replace = /if c ever had data, check .* follow \S+#a-disk-is-lost\n.*may keep its ID/;
   const changes = { all: RAFT_NODE, c: EMPTY_RAFT_NODE };
   expect(adviceOf(changes)).toMatch(replace);
   expect(adviceOf({ ...changes, a: LEADERLESS, b: CONNECTION_REFUSED })).toMatch(replace);
-  expect(adviceOf({ ...changes, a: EMPTY_RAFT_NODE, b: EMPTY_RAFT_NODE })).not.toContain('stop');
+  expect(adviceOf({ ...changes, a: EMPTY_RAFT_NODE, b: EMPTY_RAFT_NODE })).not.toContain(
+    'ever had',
+  );
 });
 
 it.each([

@@ -1,13 +1,7 @@
 import { humanizeDuration } from '../../../internal/text.ts';
+import { NEW_ID_HINT } from '../../../raft/internal.ts';
 import { RUNBOOKS } from '../runbooks.ts';
-import {
-  cliInvocation,
-  NEW_ID_ADVICE,
-  procedure,
-  removalAdvice,
-  step,
-  withLeader,
-} from './advice.ts';
+import { cliInvocation, procedure, removalAdvice, step, withLeader } from './advice.ts';
 import { type ClusterView, idIn, type ServerView, splitBrainMembers } from './cluster-view.ts';
 import type { Finding, Problem, Step } from './diagnosis-types.ts';
 import { failureFinding, failureText, knownFailureFinding } from './failure-finding.ts';
@@ -130,8 +124,8 @@ function emptyServer(cluster: ClusterView, server: ServerView): Problem {
   // cluster may simply be new.
   if (!status?.isReplica && cluster.reference?.hasData) {
     const advice = [
-      `if ${id} ever had data, stop it, and follow ${RUNBOOKS.lostDisk}`,
-      NEW_ID_ADVICE,
+      `if ${id} ever had data, check its data path and mount, and follow ${RUNBOOKS.lostDisk}`,
+      NEW_ID_HINT,
     ];
     return { code: 'server-empty', cause, advice };
   }
@@ -169,7 +163,7 @@ function addressTaken(cluster: ClusterView, server: ServerView): Problem {
   const { id, address, response } = server;
   const { clusterName = '', clusterID = '' } = response.kind === 'status' ? response.status : {};
   const name = clusterName || clusterID.slice(0, 8) || '(unnamed)';
-  // Raft clusters have no name, and a Raft node that lost its data has a new ID.
+  // Raft clusters have no name, and a Raft node that lost its data may have a new ID.
   const mayBeSplitBrain = !cluster.reference?.isReplica && clusterName === '';
   const splitBrain =
     `if ${id} lost its data and was bootstrapped again, both clusters may be accepting writes: ` +
@@ -197,8 +191,8 @@ function addressTaken(cluster: ClusterView, server: ServerView): Problem {
 function idMismatch({ reference }: ClusterView, { id, address, response }: ServerView): Problem {
   const actualID = idIn(response);
   const lostData = [
-    `if ${id} lost its data or was reset, stop ${actualID}, and follow ${RUNBOOKS.lostDisk}`,
-    NEW_ID_ADVICE,
+    `if ${id} lost its data or was reset, replace it with ${actualID}: follow ${RUNBOOKS.lostDisk}`,
+    NEW_ID_HINT,
   ];
   const condition = reference?.isReplica
     ? `if that is ${id} running under the wrong ID`

@@ -1,5 +1,4 @@
-import { hasCode } from '../../../raft/internal.ts';
-import { NEW_ID_ADVICE } from '../diagnosis/advice.ts';
+import { hasCode, NEW_ID_HINT } from '../../../raft/internal.ts';
 import type { Advice } from '../diagnosis/diagnosis-types.ts';
 import { RUNBOOKS } from '../runbooks.ts';
 
@@ -37,7 +36,7 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
 export function remedyAdvice(remedy: Remedy, isReplica: boolean): Advice[] {
   const reset = [
     `Otherwise, reset this server: follow ${RUNBOOKS.reset}.`,
-    ...(isReplica ? [] : [`Always ${NEW_ID_ADVICE}.`]),
+    ...(isReplica ? [] : [`${NEW_ID_HINT}.`]),
   ];
   const details: Record<Remedy, Advice[]> = {
     'replace-node': [

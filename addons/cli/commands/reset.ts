@@ -2,8 +2,14 @@ import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { humanizeBytes, printable, QUORATE } from '../../../internal/text.ts';
-import { asError, DATABASES_RECORD, hasCode, readCheckpoint } from '../../../raft/internal.ts';
-import { labelAdvice, NEW_ID_ADVICE } from '../../admin/diagnosis/advice.ts';
+import {
+  asError,
+  DATABASES_RECORD,
+  hasCode,
+  NEW_ID_HINT,
+  readCheckpoint,
+} from '../../../raft/internal.ts';
+import { labelAdvice } from '../../admin/diagnosis/advice.ts';
 import type { SendAdminRequest } from '../../admin/reset/allow-reset.ts';
 import {
   isMapBeingReset,
@@ -115,7 +121,7 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
   const moved = (await Promise.all(movedTo.map(describeMove))).flat();
   if (moved.length > 0) preparation.push(MAKE_ROOM);
   const cleanup = moved.length > 0 ? [deletion] : [];
-  const warnings = isReplica ? [] : [NEW_ID_ADVICE];
+  const warnings = isReplica ? [] : [NEW_ID_HINT];
   if (acceptDataLoss !== '') warnings.push(IF_LAST_COPY);
   const steps = [...warnings, OWN_FILES, ...preparation, NEXT_STEP, ...cleanup];
   for (const line of [`ok: ${reason}`, ...moved]) terminal.print(printable(line));

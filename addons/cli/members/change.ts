@@ -2,10 +2,11 @@ import type { Server } from '../../../index.ts';
 import { printable } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
-import { labelAdvice, NEW_ID_ADVICE } from '../../admin/diagnosis/advice.ts';
+import { labelAdvice } from '../../admin/diagnosis/advice.ts';
 import { CHANGE_MEMBERS } from '../../admin/requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import {
+  adviceAfter,
   formatPlan,
   isApplied,
   needsTransfer,
@@ -81,16 +82,12 @@ export async function changeMembers(
   const view = viewOf(await session.survey(), session.address);
   const plan = planChange(view, requested);
   const { action, id } = plan;
-  const { members, isReplica } = view.leader;
+  const { members } = view.leader;
   if (isApplied(plan, members))
     return prompter.print(`ok: ${describeMembership(members, id)} already`);
   if (action === 'addNonvoter') await assertReachable(session, plan);
   for (const line of formatPlan(plan)) prompter.print(line);
   await prompter.requireConfirmation(QUESTIONS[action](id));
   prompter.print(`done: ${describeMembership(await perform(session, plan), id)}`);
-  if (action !== 'remove') return;
-  const advice = isReplica
-    ? [`unless you want ${id} back, keep it stopped: a restarted replica tries to rejoin`]
-    : [`stop ${id} if it is still running, and keep it stopped`, NEW_ID_ADVICE];
-  for (const one of advice) prompter.print(labelAdvice(one));
+  for (const advice of adviceAfter(plan)) prompter.print(labelAdvice(advice));
 }

@@ -85,11 +85,14 @@ describe('cluster changes on Raft nodes', () => {
     expect(formatMembers(cluster.server(await cluster.leader()).raft)).not.toContain(leader);
   });
 
-  it('advises a new ID for a removed server even if every member is running', async () => {
+  it('advises another voter, but nothing about a lost disk, after a planned removal', async () => {
     const cluster = await raftCluster();
     const [leader, follower] = await cluster.roles();
     const at = cluster.addresses[leader];
-    expect(await runWithReply(true, 'members', 'remove', at, follower)).toContain('a new ID');
+    const output = await runWithReply(true, 'members', 'remove', at, follower);
+    expect(output).toContain('start another voter');
+    expect(output).not.toContain('lost its data');
+    expect((await quorate('status', at)).out).toMatch(/^AT RISK.*has 2 voters/s);
   });
 
   it('transfers the leadership, and takes snapshots of an idle cluster', async () => {

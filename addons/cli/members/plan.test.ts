@@ -1,12 +1,14 @@
 import { expect, it } from 'vitest';
 import {
+  CONNECTION_REFUSED,
   clusterFixture,
   MEMBERS,
   type StatusOverrides,
+  withFollowers,
 } from '../../../dev/documentation/status-fixtures.ts';
 import { type Server, ServerSuffrage } from '../../../index.ts';
-import { formatPlan, planChange } from './plan.ts';
-import { viewOf } from './view.ts';
+import { adviceAfter, formatPlan, planChange } from './plan.ts';
+import { type View, viewOf } from './view.ts';
 
 const viewWith = (changes: StatusOverrides, members: readonly Server[] = MEMBERS) =>
   viewOf(clusterFixture({ all: { isReplica: false }, ...changes }, members), '10.0.0.1:7400');
@@ -29,5 +31,17 @@ it('promotes a nonvoter that started empty', () => {
   const view = viewWith({ d: { isNew: true } }, [...MEMBERS, d]);
   expect(planChange(view, { action: 'promote', id: 'd' }).after.at(-1)?.suffrage).toBe(
     ServerSuffrage.Voter,
+  );
+});
+
+it('advises on a lost disk only after removing a server that was not running with its data', () => {
+  const advice = (view: View) =>
+    adviceAfter(planChange(view, { action: 'remove', id: 'c' })).join('\n');
+  const dead = { a: withFollowers({ sinceLastContactMs: 60_000 }), c: CONNECTION_REFUSED };
+  expect(advice(viewWith(dead))).toMatch(/two voters.*members add 10.0.0.1:7400.*lost its data/s);
+  expect(advice(viewWith({ a: { emptiedVoters: ['c'] } }))).toContain('lost its data');
+  const d = { id: 'd', address: 'd:1', suffrage: ServerSuffrage.Voter };
+  expect(advice(viewWith({}, [...MEMBERS, d]))).toBe(
+    'stop c if it is still running, and keep it stopped',
   );
 });

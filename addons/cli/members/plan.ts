@@ -1,7 +1,7 @@
 import { Configuration, ConfigurationChangeCommand, type Server } from '../../../index.ts';
 import { escapeName, QUORATE } from '../../../internal/text.ts';
-import { asError, nextConfiguration } from '../../../raft/internal.ts';
-import { waitAdvice } from '../../admin/diagnosis/advice.ts';
+import { asError, NEW_ID_HINT, nextConfiguration } from '../../../raft/internal.ts';
+import { addVoterAdvice, waitAdvice } from '../../admin/diagnosis/advice.ts';
 import type { MemberChange } from '../../admin/requests/members.ts';
 import { RUNBOOKS } from '../../admin/runbooks.ts';
 import { refusal } from '../terminal/exit.ts';
@@ -138,5 +138,24 @@ export function formatPlan(plan: Plan): string[] {
     ...(needsTransfer(plan) ? [`${id} will transfer leadership first.`] : []),
     ...(mayBeReplaced ? [warning] : []),
     ...(isNewReplica ? [`${id} will be a nonvoter if it was started with voter: false.`] : []),
+  ];
+}
+
+/** Returns what is left to do after a change. */
+export function adviceAfter({ action, id, view, after }: Plan): string[] {
+  if (action !== 'remove') return [];
+  const { leader, running } = view;
+  if (leader.isReplica) {
+    return [`unless you want ${id} back, keep it stopped: a restarted replica tries to rejoin`];
+  }
+  const voters = after.filter(isVoter);
+  const next = voters.find((one) => running.has(one.id));
+  const needsVoter = voters.length === 2 && next !== undefined;
+  return [
+    `stop ${id} if it is still running, and keep it stopped`,
+    ...(needsVoter
+      ? [`two voters cannot tolerate a failure: ${addVoterAdvice(next.address)}`]
+      : []),
+    ...(running.has(id) ? [] : [NEW_ID_HINT]),
   ];
 }
