@@ -124,7 +124,11 @@ export interface NodeStatus {
    * if the transport does not report it.
    */
   readonly certificateWarningMs: number | null;
-  /** Why the latest snapshot attempt failed; `null` if it did not. */
+  /**
+   * Why the latest snapshot attempt failed; `null` if it did not. Once `persist` has written after
+   * it returned, the code is `ERR_SNAPSHOT_CLOSED` until the node restarts. That snapshot is
+   * withdrawn, so **keep the node running and save its state**.
+   */
   readonly snapshotFailure: SnapshotFailure | null;
   /**
    * Why a node that uses `withSnapshotWorker` has fallen back to snapshots on the main thread, or

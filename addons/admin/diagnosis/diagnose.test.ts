@@ -213,6 +213,10 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
     { b: { snapshotWorkerFailure: { ...FAILED, code: 'ERR_FSM_RESTORE' } } },
     'AT RISK snapshot-unrestorable:b',
   ],
+  'a withdrawn snapshot': [
+    { b: { snapshotFailure: { ...FAILED, code: 'ERR_SNAPSHOT_CLOSED' } } },
+    'AT RISK snapshots-failing:b',
+  ],
   'a failed snapshot worker': [
     { b: { snapshotWorkerFailure: FAILED } },
     'HEALTHY (snapshot-worker-failed:b)',

@@ -173,6 +173,17 @@ function lowDisk({ id, diskFreeBytes }: AdminStatus, fullInMs: number | null): P
 }
 
 function failingSnapshots({ id, snapshotFailure }: AdminStatus, address: string): Problem | null {
+  // This is a bug in `persist`, so a retry cannot help.
+  if (snapshotFailure?.code === 'ERR_SNAPSHOT_CLOSED') {
+    return {
+      code: 'snapshots-failing',
+      cause: `${id} used a snapshot after closing it, and may be unable to start again: ${failureText(snapshotFailure)}.`,
+      advice: [
+        `keep ${id} and every other server running. Save the state through your application now, ` +
+          `make persist() await all its writes, and follow ${RUNBOOKS.unrestorableSnapshot}`,
+      ],
+    };
+  }
   if (snapshotFailure === null || snapshotFailure.count < LIMITS.failedSnapshots) return null;
   const { count } = snapshotFailure;
   return {
