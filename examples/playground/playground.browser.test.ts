@@ -33,6 +33,19 @@ function click(page: Tab['page'], selector: string): Promise<void> {
   });
 }
 
+function chooseFile(page: Tab['page'], name: string, text: string): Promise<void> {
+  return page.evaluate(
+    (file) => {
+      const files = new DataTransfer();
+      files.items.add(new File([file.text], file.name));
+      const input = document.querySelector('input[type=file]');
+      if (input instanceof HTMLInputElement) input.files = files.files;
+      input?.dispatchEvent(new Event('change', { bubbles: true }));
+    },
+    { name, text },
+  );
+}
+
 /** A selector that must match at the end of each lesson. */
 const finalSelectors: Readonly<Record<string, string>> = {
   election: '.node.leader',
@@ -213,22 +226,42 @@ describe(`the playground in ${BROWSER}`, () => {
     await page.waitForSelector('[data-server=n5].stopped');
     expect(await read(page, 'footer output')).toBe('1.500 s');
     await openLink('seed=1&steps=900.dance.n5');
-    await page.waitForFunction(() =>
-      document.querySelector('.title')?.textContent?.startsWith('This link'),
-    );
+    await page.waitForSelector('.problem ::-p-text(This link)');
   });
+
+  it('shows a server as a follower only once it has joined', async () => {
+    await using profile = await newProfile();
+    const page = await open(profile);
+    for (const [atMs, role] of [
+      [1020, 'not a voter'],
+      [4005, 'follower'],
+    ]) {
+      await page.evaluate(`location.hash = 'seed=11&at=${atMs}&steps=1000.stop.n2_1010.add.n6'`);
+      await expect.poll(() => read(page, '[data-server=n6] .role'), { timeout: 60_000 }).toBe(role);
+    }
+  });
+
+  it.each([1280, 375])(
+    'shows a bad file beside the status until closed, at %i px',
+    async (width) => {
+      await using profile = await newProfile();
+      const page = await open(profile, width);
+      await page.focus('input[type=file]');
+      await chooseFile(page, 'notes.txt', 'hello');
+      const problem = await page.waitForSelector('.problem');
+      await expect.poll(() => problem?.isIntersectingViewport(), { timeout: 60_000 }).toBe(true);
+      expect(await read(page, '.problem p')).toBe('No trace or log lines found in notes.txt.');
+      expect(await read(page, '.card .title')).toContain('is the leader');
+      await page.click('.problem button');
+      await page.waitForSelector('.problem', { hidden: true });
+    },
+  );
 
   it('displays a simulator trace', async () => {
     await using profile = await newProfile();
     const page = await open(profile);
     const { trace } = await runSimulation({ seed: 5, nodes: 3, traceLines: 100_000 });
-    await page.evaluate((text) => {
-      const files = new DataTransfer();
-      files.items.add(new File([text], 'bug.txt'));
-      const input = document.querySelector('input[type=file]');
-      if (input instanceof HTMLInputElement) input.files = files.files;
-      input?.dispatchEvent(new Event('change', { bubbles: true }));
-    }, trace.join('\n'));
+    await chooseFile(page, 'bug.txt', trace.join('\n'));
     await page.waitForFunction(() =>
       document.querySelector('.title')?.textContent?.includes('recorded'),
     );

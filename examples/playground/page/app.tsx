@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { type Frame, leaderOf, linkOf, type Name } from '../world/frame.ts';
+import { type Frame, leaderOf, linkOf, type Name, votersOf } from '../world/frame.ts';
 import { Actions } from './actions.tsx';
 import { ClusterStatus } from './cluster-status.tsx';
 import { EventList } from './event-list.tsx';
@@ -14,6 +14,7 @@ import { Logs } from './logs.tsx';
 import { easePositions } from './motion.ts';
 import { OpenFiles } from './open-files.tsx';
 import type { Player } from './player.ts';
+import { Problem } from './problem.tsx';
 import { RaftFields } from './raft-fields.tsx';
 import { Stage } from './stage.tsx';
 import { Timeline } from './timeline.tsx';
@@ -72,7 +73,7 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
   const positions = useRef(new Map<Name, Point>());
   const target = layOut(frame, size);
   const layout = { ...target, positions: easePositions(positions.current, target.positions) };
-  const { lesson, problem, trace, showsDetails } = player;
+  const { lesson, trace, showsDetails } = player;
   const logs = useLogs({ player, frame, selected, onSelect });
   const { isOver } = player.session;
   const toggleLink = (a: Name, b: Name): void => {
@@ -86,7 +87,7 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
       ) : (
         <ClusterStatus frame={frame} player={player} leader={leaderOf(frame)} />
       ),
-    [...frame.servers, frame.cuts, problem, trace, lesson?.scene, lesson?.isWaiting, isOver],
+    [...frame.servers, frame.cuts, trace, lesson?.scene, lesson?.isWaiting, isOver],
   );
   const actions = useMemo(
     () =>
@@ -109,6 +110,7 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
           <Stage
             frame={frame}
             layout={layout}
+            voters={trace === null ? votersOf(frame) : []}
             selected={selected}
             showsDetails={showsDetails}
             onSelect={onSelect}
@@ -169,7 +171,10 @@ export function App({ player }: { player: Player }): JSX.Element {
   const onSelect = (id: Name | null): void => setSelected(id === selected ? null : id);
   return (
     <>
-      {header}
+      <div>
+        {header}
+        {player.problem !== '' && <Problem key={player.problem} player={player} />}
+      </div>
       <main>
         <Cluster player={player} frame={frame} selected={selected} onSelect={onSelect} />
         <Events player={player} frame={frame} selected={selected} onSelect={onSelect} />

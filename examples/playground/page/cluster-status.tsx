@@ -13,8 +13,6 @@ interface ClusterStatusProps {
 export function ClusterStatus({ frame, player, leader }: ClusterStatusProps): JSX.Element {
   const groups = partitionsOf(frame);
   const [whole] = groups;
-  if (player.problem !== '')
-    return <Card summaries={[{ title: player.problem, why: '', isHealthy: false }]} />;
   if (player.trace !== null) {
     const why = 'Recordings are read-only. Use the timeline below to step through it.';
     return (

@@ -6,6 +6,8 @@ export function OpenFiles({ player }: { player: Player }): JSX.Element {
   const open = (event: TargetedEvent<HTMLInputElement>): void => {
     const { files } = event.currentTarget;
     if (files !== null && files.length > 0) void player.openFiles([...files]);
+    // Otherwise, choosing the same files again would not count as a change.
+    event.currentTarget.value = '';
   };
   return (
     <label class="files">

@@ -1,4 +1,5 @@
 import type { Action } from '../world/action.ts';
+import { formatList } from '../world/events.ts';
 import type { Frame, Message } from '../world/frame.ts';
 import { type Lesson, LessonPlayer } from '../world/lesson.ts';
 import { formatLink, type Plan, parseLink } from '../world/link.ts';
@@ -29,7 +30,7 @@ export class Player {
   lesson: LessonPlayer | null = null;
   /** A loaded trace, shown instead of the session, or `null`. */
   trace: TracePlayback | null = null;
-  /** Why the last link or file could not be opened; empty on success. */
+  /** Why the last link or file could not be opened; empty on success, or once dismissed. */
   problem = '';
   /** Whether to show log indexes, server state and RPC fields. */
   showsDetails = false;
@@ -49,14 +50,20 @@ export class Player {
     this.isPlaying = plan === null || link.length < 2;
   }
 
-  /** Opens simulator traces or server logs. */
+  /** Opens simulator traces or server logs. On failure, the current run continues. */
   async openFiles(files: readonly File[]): Promise<void> {
     const read = async (file: File) => ({ name: file.name, text: await file.text() });
-    const recording = parseTrace(await Promise.all(files.map(read)));
+    const texts = await Promise.all(files.map(read)).catch(() => null);
+    const recording = texts && parseTrace(texts);
+    if (recording === null) {
+      const names = formatList(files.map(({ name }) => name));
+      this.problem = texts ? `No trace or log lines found in ${names}.` : `Cannot read ${names}.`;
+      return;
+    }
     this.leaveLesson();
     this.isPlaying = false;
-    this.trace = recording === null ? null : new TracePlayback(recording);
-    this.problem = recording === null ? 'No trace or log lines found in these files.' : '';
+    this.trace = new TracePlayback(recording);
+    this.problem = '';
   }
 
   /** Closes the trace opened by {@link Player.openFiles}. */

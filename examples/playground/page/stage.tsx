@@ -35,13 +35,16 @@ const SYMBOLS: Readonly<Record<MessageKind, string>> = {
 };
 
 /** Returns the server's Raft role, or its process state if it is not running. */
-function roleOf({ status, role }: Server): string {
-  return status === 'running' ? role : status;
+function roleOf({ id, status, role }: Server, voters: readonly Name[]): string {
+  if (status !== 'running') return status;
+  return role === 'follower' && voters.length > 0 && !voters.includes(id) ? 'not a voter' : role;
 }
 
 interface StageProps {
   readonly frame: Frame;
   readonly layout: Layout;
+  /** Empty if unknown, as in a replay, whose servers are named after their files. */
+  readonly voters: readonly Name[];
   readonly selected: Name | null;
   readonly onSelect: (id: Name) => void;
   readonly onLink: (a: Name, b: Name) => void;
@@ -52,7 +55,7 @@ interface StageProps {
 
 /** The cluster diagram: servers, links and in-flight messages. */
 export function Stage(props: StageProps): JSX.Element {
-  const { frame, layout, selected, showsDetails, onSelect, onLink, onMessage } = props;
+  const { frame, layout, voters, selected, showsDetails, onSelect, onLink, onMessage } = props;
   const { size, groups, positions } = layout;
   const present = frame.servers.filter(({ id }) => positions.has(id));
   return (
@@ -92,6 +95,7 @@ export function Stage(props: StageProps): JSX.Element {
         <Node
           key={server.id}
           server={server}
+          roleLabel={roleOf(server, voters)}
           atMs={frame.atMs}
           layout={layout}
           isSelected={server.id === selected}
@@ -193,6 +197,7 @@ function InFlightMessage({ message, atMs, layout }: InFlightMessageProps): JSX.E
 
 interface NodeProps {
   readonly server: Server;
+  readonly roleLabel: string;
   readonly atMs: number;
   readonly layout: Layout;
   readonly isSelected: boolean;
@@ -200,12 +205,11 @@ interface NodeProps {
 }
 
 function Node(props: NodeProps): JSX.Element | null {
-  const { server, atMs, layout, isSelected, onSelect } = props;
+  const { server, roleLabel, atMs, layout, isSelected, onSelect } = props;
   const { id, status, role, term, value, leader, votedFor } = server;
   const place = layout.positions.get(id);
   if (place === undefined) return null;
   const { radius } = layout;
-  const roleLabel = roleOf(server);
   const ariaLabel = `${id}, ${roleLabel}, term ${term}, value ${value ?? 'none'}`;
   const select = (): void => onSelect(id);
   const onKeyDown = (event: KeyboardEvent): void => {

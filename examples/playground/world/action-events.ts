@@ -21,9 +21,8 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [string, string]>> = {
   pause: ['is paused', 'It cannot send or process messages.'],
   resume: ['resumes', 'It is unaware that it was paused.'],
   wipe: ['restarts with an empty disk', 'It has lost its log and its vote.'],
-  add: ['is joining the cluster', 'It becomes a voter once it has caught up.'],
+  add: ['is joining the cluster', 'It becomes a voter once a leader has brought it up to date.'],
   reconnect: ['is reconnected', ''],
-  remove: ['is being removed', 'The membership change is a log entry that must be committed.'],
 };
 
 /** Describes an action and its effect. Returns `null` if only its result is reported. */
@@ -57,6 +56,7 @@ export function describeAction(action: Action, after: Frame): EventDescription |
     case 'clients-on':
     case 'clients-off':
     case 'snapshot':
+    case 'remove':
       return null;
     default: {
       const [text = '', why = ''] = DESCRIPTIONS[action.do] ?? [];

@@ -64,19 +64,14 @@ function describeRoleChange(
   after: Server,
   { nowMs, hasSeenHigherTerm }: ChangeContext,
 ): EventDescription | null {
-  const { id, term, voters } = after;
+  const { id, term } = after;
   const change: `${Role} to ${Role}` = `${before.role} to ${after.role}`;
   switch (change) {
     case 'follower to candidate':
       return event(id, `${id} times out and starts a pre-vote.`, describeLastContact(after, nowMs));
     case 'candidate to leader':
     case 'follower to leader':
-      return event(
-        id,
-        `${id} is the leader of term ${term}.`,
-        `${formatQuorum(voters)} servers voted for it. That is a majority, so nobody else can win ` +
-          'this term.',
-      );
+      return event(id, `${id} is the leader of term ${term}.`, reasonToLead(after));
     case 'leader to follower':
     case 'leader to candidate':
       return event(id, `${id} steps down.`, reasonToStepDown(after, hasSeenHigherTerm));
@@ -85,6 +80,11 @@ function describeRoleChange(
     default:
       return null;
   }
+}
+
+function reasonToLead({ voters }: Server): string {
+  if (voters.length === 1) return 'As the only voter, it elects itself.';
+  return `${formatQuorum(voters)} servers voted for it. That is a majority, so nobody else can win this term.`;
 }
 
 function reasonToStepDown({ id, voters }: Server, hasSeenHigherTerm: boolean): string {
@@ -145,7 +145,10 @@ export function describeCommit(
     const why = 'The configuration entry is committed.';
     return event(null, text, why, entry.index === 1);
   }
-  const why = `${formatQuorum(voters)} servers have it on disk, so every later leader will have it, too.`;
+  const why =
+    voters.length === 1
+      ? 'The only voter has it on disk.'
+      : `${formatQuorum(voters)} servers have it on disk, so every later leader will have it, too.`;
   return event(null, `${entry.text} is committed.`, why, isDetail);
 }
 

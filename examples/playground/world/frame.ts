@@ -111,14 +111,15 @@ export function leaderOf({ servers }: Frame): Server | null {
   return leader;
 }
 
-/** Returns the voters according to a running leader, or else the latest configuration. */
-export function votersOf({ servers }: Frame): readonly Name[] {
+/** Returns the voters according to the newest leader, or else the latest configuration. */
+export function votersOf(frame: Frame): readonly Name[] {
+  const leader = leaderOf(frame);
+  if (leader !== null && leader.voters.length > 0) return leader.voters;
   const newest = (server: Server): number =>
     server.entries.findLast(({ kind }) => kind === 'configuration')?.index ?? server.snapshotIndex;
   let found: Server | null = null;
-  for (const server of servers) {
+  for (const server of frame.servers) {
     if (server.status === 'absent' || server.voters.length === 0) continue;
-    if (server.role === 'leader' && server.status === 'running') return server.voters;
     if (found === null || newest(server) > newest(found)) found = server;
   }
   return found?.voters ?? [];

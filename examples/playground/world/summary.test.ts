@@ -31,7 +31,8 @@ const textOf = ({ title, why }: Summary): string => `${title} ${why}`;
 it.each([
   [5, 5, 'n1 is the leader; n2, n3, n4 and n5 are followers.'],
   [2, 2, 'n1 is the leader; n2 is a follower.'],
-  [1, 2, 'An entry is committed once the only voter stores it.'],
+  [1, 2, 'n1 is the leader, and the only voter.'],
+  [2, 3, 'n1 is the leader; n2 is a follower.'],
   [1, 1, 'n1 is the leader, and the only voter.'],
   [5, 2, '2 of 5 voters are running, but committing an entry requires 3.'],
   [5, 1, '1 of 5 voters is running, but committing an entry requires 3.'],
@@ -49,5 +50,12 @@ it('describes a quorum of one in the singular', () => {
   ]);
   expect(describeAction({ do: 'stop', server: 'n2' }, frame)?.why).toBe(
     'n1 is the only voter, so it is a quorum.',
+  );
+});
+
+it('describes a partition without the only voter', () => {
+  const frame = { ...frameOf(1, 2), cuts: new Set(['n1-n2']) };
+  expect(partitionsOf(frame).map(summarizePartition).map(textOf)).toContain(
+    'n2 cannot reach a quorum. This partition lacks the only voter.',
   );
 });

@@ -35,7 +35,10 @@ export function summarizePartition(partition: Partition): Summary {
     const why = `${majority}, but there is no leader yet.`;
     return { title: `${names} will elect a leader.`, why, isHealthy };
   }
-  const why = `This partition has ${votes} of ${totalVoters} voters, but a quorum needs ${needed}.`;
+  const why =
+    totalVoters === 1
+      ? 'This partition lacks the only voter.'
+      : `This partition has ${votes} of ${totalVoters} voters, but a quorum needs ${needed}.`;
   if (leader === undefined) return { title: `${names} cannot reach a quorum.`, why, isHealthy };
   return { title: `${leader.id} is a stale leader.`, why, isHealthy };
 }
@@ -60,7 +63,9 @@ export function summarizeCluster(frame: Frame): Summary {
     const why = `A candidate needs ${votes} to win the election.`;
     return { title: 'The cluster has no leader.', why, isHealthy: true };
   }
-  const others = whole.servers.filter(({ id }) => id !== leader.id).map(({ id }) => id);
+  const others = whole.servers
+    .map(({ id }) => id)
+    .filter((id) => id !== leader.id && voters.includes(id));
   if (others.length === 0) {
     const why = 'It commits an entry as soon as it has stored it. No other server can take over.';
     return { title: `${leader.id} is the leader, and the only voter.`, why, isHealthy: true };

@@ -10,6 +10,8 @@ export interface TraceLine {
   readonly atMs: number;
   readonly who: string;
   readonly what: string;
+  /** True if the line is from a real server's log, which cannot report a crash. */
+  readonly isLogged?: boolean;
 }
 
 /** A simulator trace line: `   123.456 n1  leads term 2`. */
@@ -56,7 +58,8 @@ export function parseLines(files: readonly TraceFile[]): readonly TraceLine[] {
     const server = name.replace(/\.\w+$/, '');
     for (const line of text.split('\n')) {
       const read = parseLine(line);
-      if (read !== null) lines.push(read.who === '' ? { ...read, who: server } : read);
+      if (read !== null)
+        lines.push(read.who === '' ? { ...read, who: server, isLogged: true } : read);
       else if (violation === '' && lines.length === 0) violation = VIOLATION.exec(line)?.[2] ?? '';
     }
   }

@@ -4,6 +4,7 @@ import { formatHclogJSON, formatHclogLine } from '../../../internal/log/hclog.ts
 import { leaderOf } from './frame.ts';
 import { TracePlayback } from './playback.ts';
 import { parseTrace } from './trace.ts';
+import type { TraceFile } from './trace-lines.ts';
 
 it('parses a simulator trace and ends with the invariant violation', async () => {
   const { trace, committed } = await runSimulation({
@@ -61,6 +62,46 @@ it.each([formatHclogLine, formatHclogJSON])('parses server logs written by %o', 
   const last = recording?.at(4000);
   expect(last && leaderOf(last)).toMatchObject({ id: 'a', term: 2 });
   expect(last?.servers[1]).toMatchObject({ id: 'b', leader: 'a' });
+});
+
+/** Formats a server's log from pairs of a second and a message. */
+function logOf(name: string, ...lines: [second: number, message: string][]) {
+  const text = lines.map(
+    ([at, message]) => `2026-02-03T04:05:0${at}.000Z [INFO]  raft: ${message}`,
+  );
+  return { name, text: text.join('\n') };
+}
+
+const FOLLOWS = 'entering follower state: leader-id=';
+const STARTS = 'initial configuration: index=1 servers=[]';
+const wins = (term: number): string => `election won: term=${term} tally=2`;
+const statesOf = (files: TraceFile[], atMs: number) =>
+  parseTrace(files)
+    ?.at(atMs)
+    .servers.map(({ status, role }) => (status === 'running' ? role : status));
+
+it('shows a leader as stopped if its log ends before a later term has a leader', () => {
+  const files = [logOf('a', [0, wins(2)]), logOf('b', [3, wins(3)])];
+  expect(statesOf(files, 2000)).toEqual(['leader', 'follower']);
+  expect(statesOf(files, 3000)).toEqual(['stopped', 'leader']);
+});
+
+it('shows a killed leader as stopped until it restarts', () => {
+  const files = [logOf('a', [0, wins(2)], [5, STARTS], [6, FOLLOWS]), logOf('b', [3, wins(3)])];
+  expect(statesOf(files, 4000)).toEqual(['stopped', 'leader']);
+  expect(statesOf(files, 5000)).toEqual(['follower', 'leader']);
+});
+
+it('shows two leaders if the old one steps down later, or if they share a term', () => {
+  const stale = [logOf('a', [0, wins(2)], [5, FOLLOWS]), logOf('b', [3, wins(3)])];
+  expect(statesOf(stale, 4000)).toEqual(['leader', 'leader']);
+  const sameTerm = [logOf('a', [0, wins(2)]), logOf('b', [3, wins(2)])];
+  expect(statesOf(sameTerm, 4000)).toEqual(['leader', 'leader']);
+});
+
+it('infers no crash in a simulator trace, which reports every crash', () => {
+  const text = '0.000 n1  leads term 2\n5.000 n2  leads term 3';
+  expect(statesOf([{ name: 'trace', text }], 5)).toEqual(['leader', 'leader']);
 });
 
 it('returns null for files without trace or log lines', () => {

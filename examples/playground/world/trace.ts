@@ -19,6 +19,9 @@ const NEW_SERVER: Omit<Server, 'id'> = {
   voters: [],
 };
 
+const STARTS = /initial configuration/;
+const STEPS_DOWN = /entering (follower|candidate) state/;
+
 type Change = Partial<Omit<Server, 'id'>>;
 type Reader = (found: readonly string[], server: Server, atMs: number) => Change;
 
@@ -87,9 +90,10 @@ const readers: readonly (readonly [RegExp, Reader])[] = [
     ([leader], _server, atMs) => ({ role: 'follower', leader: leader || null, heardAtMs: atMs }),
   ],
   [
-    /(?:initial|updating) configuration.*\bservers="?(.*)/,
-    ([all = '']) => ({ voters: votersIn(all) }),
+    /initial configuration.*\bservers="?(.*)/,
+    ([all = '']) => ({ status: 'running', role: 'follower', leader: null, voters: votersIn(all) }),
   ],
+  [/updating configuration.*\bservers="?(.*)/, ([all = '']) => ({ voters: votersIn(all) })],
 ];
 
 const kinds: readonly (readonly [RegExp, MessageKind])[] = [
@@ -129,6 +133,33 @@ function isDetail(what: string): boolean {
   return /^(sends|asks for|has synced|applies|is asked|answers|commits|DEBUG|TRACE)\b/.test(what);
 }
 
+/** Whether a leader logs that it steps down before it restarts, or before its log ends. */
+function stepsDown(id: Name, lines: readonly TraceLine[], from: number): boolean {
+  const next = lines.find(
+    ({ who, what }, at) => at > from && who === id && (STARTS.test(what) || STEPS_DOWN.test(what)),
+  );
+  return next !== undefined && STEPS_DOWN.test(next.what);
+}
+
+/** A killed leader logs nothing, so infer its death once a line has made another server the leader. */
+function stopKilledLeaders(
+  recording: Recording,
+  lines: readonly TraceLine[],
+  number: number,
+): void {
+  const line = lines[number];
+  if (!line?.isLogged || !/election won|entering leader state/.test(line.what)) return;
+  const { atMs, who } = line;
+  const term = recording.latest(who)?.term ?? 0;
+  for (const old of recording.at(atMs).servers) {
+    if (old.role !== 'leader' || old.term >= term || stepsDown(old.id, lines, number)) continue;
+    recording.addState(atMs, { ...old, status: 'stopped', role: 'follower' });
+    const text = `${old.id} appears to have stopped.`;
+    const why = `${who} leads a later term, and the log of ${old.id} never shows it stepping down.`;
+    recording.addEvent({ atMs, text, why, server: old.id, isDetail: false });
+  }
+}
+
 /**
  * Parses simulator traces or server logs (one file per server). Returns `null` if no line is
  * recognized.
@@ -147,6 +178,7 @@ export function parseTrace(files: readonly TraceFile[]): Recording | null {
       recording.addState(atMs, { ...server, ...read(found.slice(1), server, atMs) });
       break;
     }
+    stopKilledLeaders(recording, lines, number);
     if (what.startsWith('sends ')) readMessage(recording, line, number);
     const text = server === undefined ? what : `${who} ${what}`;
     recording.addEvent({
