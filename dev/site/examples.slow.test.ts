@@ -1,8 +1,10 @@
 import { join } from 'node:path';
-import { Application, type DeclarationReflection, ReflectionKind } from 'typedoc';
+import { Application, Comment, type DeclarationReflection, ReflectionKind } from 'typedoc';
 import { beforeAll, expect, it } from 'vitest';
+import { errors } from '../../index.ts';
+import { typeErrors } from '../documentation/programs.ts';
 import { ROOT } from '../root.ts';
-import { addExamples, commentOf, sharedExamples, symbolsOf } from './examples.ts';
+import { addErrorExamples, addExamples, commentOf, sharedExamples, symbolsOf } from './examples.ts';
 
 /** Symbols that need no example, grouped by reason. */
 const EXEMPT = {
@@ -23,6 +25,7 @@ beforeAll(async () => {
   const project = await app.convert();
   if (project === undefined) throw new Error('typedoc could not read the sources');
   addExamples(app.converter, project);
+  addErrorExamples(project);
   symbols = symbolsOf(project);
 });
 
@@ -39,6 +42,17 @@ it('has an example for every function, Raft or Replica method, and interface wit
     .filter(([, symbol]) => commentOf(symbol)?.getTag('@example') === undefined)
     .map(([name]) => name);
   expect(without.sort()).toEqual(exempt.sort());
+});
+
+it('shows the import and an instanceof check that compile for every error class', () => {
+  const examples = Object.keys(errors).map((name) => {
+    const tag = symbols.get(`errors.${name}`)?.comment?.getTag('@example');
+    const text = /```ts\n(.*)```/s.exec(Comment.combineDisplayParts(tag?.content))?.[1] ?? '';
+    expect(text).toContain("import { errors } from 'quorate';");
+    expect(text).toContain(`error instanceof errors.${name})`);
+    return { name, document: name, text, output: undefined };
+  });
+  expect(typeErrors(ROOT, examples)).toEqual([]);
 });
 
 it('calls every function and method listed in the heading of each example', () => {

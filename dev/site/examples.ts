@@ -64,3 +64,31 @@ export function addExamples(converter: Converter, project: ProjectReflection): v
     }
   }
 }
+
+/** Shows how to import and test for each class in the `errors` namespace, on the class's own page. */
+export function addErrorExamples(project: ProjectReflection): void {
+  for (const symbol of symbolsOf(project).get('errors')?.children ?? []) {
+    const { name, comment } = symbol;
+    const type = symbol.children?.find((member) => member.name === 'code')?.type;
+    if (comment === undefined || type?.type !== 'literal') {
+      throw new Error(`expected errors.${name} to have a doc comment and a literal code`);
+    }
+    const program = [
+      "import { errors } from 'quorate';",
+      '',
+      'function handle(error: unknown): void {',
+      `  // Go: err == raft.${name}`,
+      `  if (error instanceof errors.${name}) {`,
+      `    console.log(error.code); // ${type.value}`,
+      '  }',
+      '}',
+    ].join('\n');
+    const advice = `Every failed call gets a new instance, so use \`instanceof\`, not \`===\`. See \`${type.value}\` for what to do.`;
+    comment.blockTags.push(
+      new CommentTag('@example', [
+        { kind: 'code', text: `\`\`\`ts\n${program}\n\`\`\`` },
+        { kind: 'text', text: `\n\n${advice}` },
+      ]),
+    );
+  }
+}

@@ -14,15 +14,24 @@ import {
   type Router,
   type RouterTarget,
 } from 'typedoc';
-import { addExamples } from './examples.ts';
+import { readText } from '../lint/source-tree.ts';
+import { addErrorExamples, addExamples } from './examples.ts';
 import { addGoNotes, findGoNames, type GoNames } from './go-names.ts';
 import { groupByTask } from './groups.ts';
 import { addGuides, type Guide } from './guides.ts';
 import { anchorRows, linkCitations, linkNames } from './links.ts';
 import { extendMarkdown } from './markdown.ts';
 import { mergeRaftNode } from './raft-node.ts';
-import { extendSearch, namedRows, type PinnedResults, pinGoNames, sections } from './search.ts';
+import {
+  extendSearch,
+  namedRows,
+  type PinnedResults,
+  pinErrorCodes,
+  pinGoNames,
+  sections,
+} from './search.ts';
 import { editSearchScript } from './search-script.ts';
+import { addSources, type SourcePage } from './sources.ts';
 
 /** The playground's path within the site. */
 export const PLAYGROUND = 'playground.html';
@@ -80,6 +89,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   const { converter, renderer } = app;
   const urls = new Map<RouterTarget, string>();
   let guides: Guide[] = [];
+  let sources: SourcePage[] = [];
   let goNames: GoNames = new Map();
   let pinned: PinnedResults = new Map();
   let targets = new Map<string, string>();
@@ -106,10 +116,12 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   });
   const complete = ({ project }: { project: ProjectReflection }) => {
     guides = addGuides(converter, project);
-    for (const { page, url } of guides) urls.set(page, url);
+    sources = addSources(project, [readText('README.md'), ...guides.map(({ text }) => text)]);
+    for (const { page, url } of [...guides, ...sources]) urls.set(page, url);
     mergeRaftNode(project);
     groupByTask(project, guides);
     addExamples(converter, project);
+    addErrorExamples(project);
     goNames = findGoNames(project);
     addGoNotes(project, goNames);
   };
@@ -118,12 +130,16 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   renderer.on(RendererEvent.BEGIN, ({ project }) => {
     if (!renderer.router) return;
     targets = linkTargets(project, guides, renderer.router);
+    for (const { path, url } of sources) targets.set(path, url);
     // In a docstring, `Config` may be the name of a Go type.
     guideTargets = new Map([...targets, ...optionTargets(project, renderer.router)]);
   });
   renderer.on(IndexEvent.PREPARE_INDEX, (index) => {
     extendSearch(index, guides, goNames, urls);
-    if (renderer.router) pinned = pinGoNames(index, goNames, renderer.router, urls);
+    const errors = guides.find(({ path }) => path === ERRORS_GUIDE);
+    if (!renderer.router || errors === undefined) throw new Error(`cannot index ${ERRORS_GUIDE}`);
+    const names = pinGoNames(index, goNames, renderer.router, urls);
+    pinned = new Map([...names, ...pinErrorCodes(index, errors)]);
   });
   renderer.on(
     RendererEvent.END,

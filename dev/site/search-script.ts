@@ -23,12 +23,27 @@ function toLunrQuery(text) {
 }
 
 function openFirstResultOnEnter(input, results, search) {
-  input.addEventListener('keydown', (event) => {
-    if (event.key !== 'Enter' || event.isComposing) return;
-    if (results.querySelector('[aria-selected=true]')) return;
+  let isLoaded = false;
+  let isWaiting = false;
+  const open = () => {
     // The list lags behind the typing, so it may belong to an earlier query.
     search();
     results.querySelector('a')?.click();
+  };
+  input.addEventListener('keydown', (event) => {
+    if (event.key !== 'Enter' || event.isComposing) return;
+    if (!isLoaded) isWaiting = true;
+    else if (!results.querySelector('[aria-selected=true]')) open();
+  });
+  // An early Enter waits for the index, unless the reader changes the query or leaves the search.
+  const cancel = () => (isWaiting = false);
+  input.addEventListener('input', cancel);
+  for (const type of ['cancel', 'close']) input.closest('dialog').addEventListener(type, cancel);
+  input.addEventListener('indexload', () => {
+    isLoaded = true;
+    if (isWaiting) open();
+    else search();
+    cancel();
   });
 }
 
@@ -63,11 +78,11 @@ export function editSearchScript(siteDirectory: string, pinned: PinnedResults): 
     (listen, search, results, input) =>
       `${listen},openFirstResultOnEnter(${input},${results},()=>${search})`,
   );
-  // TypeDoc ignores what is typed before its index has loaded.
+  // TypeDoc ignores what is typed before its index has loaded, and then clears the status line.
   edit(
-    /\.Index\.load\(\w+\.index\)/,
+    /\.Index\.load\(\w+\.index\),\w+\.innerHTML=""/,
     (load) =>
-      `${load},document.getElementById('tsd-search-input').dispatchEvent(new Event('input'))`,
+      `${load},document.getElementById('tsd-search-input').dispatchEvent(new Event('indexload'))`,
   );
   // After the sort by score, move the pinned results to the top.
   edit(

@@ -119,6 +119,17 @@ function indexConstant(
   return index.searchResults.push(result) - 1;
 }
 
+/** Pins each error code to its row in the error reference. Guides have rows for some codes, too. */
+export function pinErrorCodes(index: IndexEvent, reference: Guide): PinnedResults {
+  const codes = new Set(namedRows(reference.text).map(({ title }) => title));
+  return new Map(
+    index.searchResults.flatMap(({ name, parent }, position) => {
+      if (parent !== reference.page || !codes.has(name)) return [];
+      return [name, name.toLowerCase()].map((query) => [query, [position]] as const);
+    }),
+  );
+}
+
 /**
  * Pins each Go name to its counterpart. A member is pinned as both `Raft.Apply` and `Apply`. Names
  * such as `Log` are also common words, so weights that rank them first would bury the guides.

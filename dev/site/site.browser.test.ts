@@ -11,6 +11,7 @@ import { newProfile } from '../browser/profile.ts';
 import { readText } from '../lint/source-tree.ts';
 import { readSurface } from '../parity/surface-list.ts';
 import { ROOT } from '../root.ts';
+import { namedRows } from './search.ts';
 
 let page: Page;
 let siteURL = '';
@@ -104,6 +105,24 @@ it('ranks the counterpart first for every name in hashicorp/raft', async () => {
   }
   for (const { go, name } of [...functions, ...errors, ...types]) counterparts.set(go, name);
 
+  const titles = await firstResults([...counterparts.keys()], `querySelector('.text').textContent`);
+  const found = titles.map(([query, title]) => [
+    query,
+    title.trim().match(/^quorate[a-z/]*[.](.*)/)?.[1] ?? `not a symbol: ${title}`,
+  ]);
+  expect(Object.fromEntries(found)).toEqual(Object.fromEntries(counterparts));
+});
+
+it('ranks the error reference first for every error code', async () => {
+  const codes = namedRows(readText('docs/reference/errors.md')).map(({ title }) => title);
+  expect(codes).toContain('ERR_NOT_LEADER');
+  expect(await firstResults(codes, 'href')).toEqual(
+    codes.map((code) => [code, `${siteURL}/docs/reference/errors.html#${code}`]),
+  );
+});
+
+/** Pairs each query with a property of the link to its first result. */
+async function firstResults(queries: string[], property: string): Promise<[string, string][]> {
   await firstResult('Raft'); // waits for the index to load
   // Run the debounce timer immediately, because there are hundreds of queries.
   const found = await page.evaluate(`(() => {
@@ -111,18 +130,17 @@ it('ranks the counterpart first for every name in hashicorp/raft', async () => {
     const { setTimeout } = window;
     window.setTimeout = (callback) => callback();
     try {
-      return Object.fromEntries(${JSON.stringify([...counterparts.keys()])}.map((query) => {
+      return JSON.stringify(${JSON.stringify(queries)}.map((query) => {
         input.value = query;
         input.dispatchEvent(new Event('input'));
-        const title = document.querySelector('#tsd-search-results .text')?.textContent.trim();
-        return [query, title?.match(/^quorate[a-z/]*[.](.*)/)?.[1] ?? 'not a symbol: ' + title];
+        return [query, document.querySelector('#tsd-search-results a')?.${property} ?? ''];
       }));
     } finally {
       window.setTimeout = setTimeout;
     }
   })()`);
-  expect(found).toEqual(Object.fromEntries(counterparts));
-});
+  return JSON.parse(String(found));
+}
 
 it.each([
   ['error: disk full', 'error disk full'],
@@ -176,6 +194,41 @@ it('opens the first result for the whole query on Enter', async () => {
   await page.keyboard.type('Voter');
   await Promise.all([page.waitForNavigation(), page.keyboard.press('Enter')]);
   expect(page.url()).toBe(`${siteURL}/classes/quorate.Raft.html#addvoter`);
+});
+
+/** Presses Enter in the search while its index is withheld, until the page calls `loadIndex`. */
+async function enterWhileLoading(query: string): Promise<void> {
+  const { identifier } = await page.evaluateOnNewDocument(`{
+    let index;
+    Object.defineProperty(window, 'searchData', { configurable: true, set: (data) => (index = data) });
+    window.hasIndex = () => index !== undefined;
+    window.loadIndex = () => {
+      Object.defineProperty(window, 'searchData', { value: index });
+      document.querySelector('#tsd-search-script').dispatchEvent(new Event('load'));
+    };
+  }`);
+  await typeQuery(query).finally(() => page.removeScriptToEvaluateOnNewDocument(identifier));
+  await page.waitForFunction('hasIndex()');
+  await page.keyboard.press('Enter');
+}
+
+it('opens the first result once the index has loaded, after an early Enter', async () => {
+  await enterWhileLoading('addVoter');
+  await Promise.all([page.waitForNavigation(), page.evaluate('loadIndex()')]);
+  expect(page.url()).toBe(`${siteURL}/classes/quorate.Raft.html#addvoter`);
+});
+
+it.each(['Backspace', 'Escape'] as const)('forgets an early Enter after %s', async (key) => {
+  await enterWhileLoading('addVoter');
+  await page.keyboard.press(key);
+  await page.evaluate(`addEventListener('click', (event) => {
+    event.preventDefault();
+    window.hasOpened = true;
+  })`);
+  await page.evaluate(`document.querySelector('#tsd-search-input').value ||= 'addVoter'`);
+  await page.evaluate('loadIndex()');
+  await page.waitForSelector('#tsd-search-results a');
+  expect(await page.evaluate('window.hasOpened')).toBeUndefined();
 });
 
 it('opens the result that the arrow keys selected on Enter', async () => {
@@ -244,6 +297,33 @@ it('links the index to the option types and to the generated pages', async () =>
   const pages = [CONFIG, 'docs/migration/api-parity', 'docs/reference/benchmark-results'];
   expect(await select('docs/index', '.col-content a', 'href')).toEqual(
     expect.arrayContaining(pages.map((path) => `${siteURL}/${path}.html`)),
+  );
+});
+
+it('links every option type that the index lists', async () => {
+  const types = await select('docs/index', '.col-content td code');
+  expect(types).toContain('TLSOptions');
+  expect(await select('docs/index', '.col-content td a > code')).toEqual(types);
+});
+
+it.each(['index', 'examples/raft-kv/index'])(
+  'links %s to the source that it cites',
+  async (path) => {
+    const source = 'examples/raft-kv/fsm.ts';
+    expect(await select(path, '.col-content a', 'href')).toContain(`${siteURL}/${source}.html`);
+    expect(await select(source, '.col-content pre > code', 'innerText')).toEqual([
+      readText(source).trim(),
+    ]);
+  },
+);
+
+it('shows how to test for an error on the page of its class', async () => {
+  const path = 'classes/quorate.errors.ErrNotLeader';
+  expect(await select(path, '.col-content pre > code')).toContainEqual(
+    expect.stringContaining('instanceof errors.ErrNotLeader'),
+  );
+  expect(await select(path, '.col-content a', 'href')).toContain(
+    `${siteURL}/docs/reference/errors.html#ERR_NOT_LEADER`,
   );
 });
 
