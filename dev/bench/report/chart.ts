@@ -12,16 +12,18 @@ interface PlotElement {
   readonly outerHTML: string;
 }
 
-// All lengths are pixels. The width is that of a README on GitHub.
-const WIDTH = 830;
-const MARGIN = 16;
-const BAR_LEFT = 400;
-const MAX_BAR_WIDTH = 235;
-const BAR_HEIGHT = 18;
-const LINE_HEIGHT = 22;
-const ROW_HEIGHT = 86;
-const HEADER_HEIGHT = 66;
-const FOOTER_HEIGHT = 38;
+// All lengths are pixels. One narrow column stays legible when a phone scales it down.
+const WIDTH = 400;
+const MARGIN = 10;
+const BAR_LEFT = 68;
+const MAX_BAR_WIDTH = 130;
+const BAR_HEIGHT = 16;
+const LINE_HEIGHT = 20;
+/** The space for a comparison's title and details, above its bars. */
+const TITLE_HEIGHT = 56;
+const ROW_HEIGHT = 126;
+const HEADER_HEIGHT = 70;
+const FOOTER_HEIGHT = 100;
 /** The chart sets its own background, because the web page's theme may differ from the system's. */
 const STYLE = `<style>
   svg { background: #ffffff; color: #1f2328; }
@@ -103,16 +105,19 @@ export function renderChart({ rows, machine }: Results): string {
     const top = HEADER_HEIGHT + position * ROW_HEIGHT;
     return [
       text(title, MARGIN, top, { fontSize: 14, fontWeight: 700 }),
-      text(detail, MARGIN, top + 16, { lineAnchor: 'top', lineHeight: 1.3, fillOpacity: 0.75 }),
-      ...drawBars(comparison, top),
+      text(detail, MARGIN, top + 12, { lineAnchor: 'top', lineHeight: 1.3, fillOpacity: 0.75 }),
+      ...drawBars(comparison, top + TITLE_HEIGHT),
     ];
   });
   const height = HEADER_HEIGHT + ROWS.length * ROW_HEIGHT + FOOTER_HEIGHT;
-  const heading = 'quorate with LMDB, and hashicorp/raft (Go) with BoltDB';
+  const heading = 'quorate with LMDB, and\nhashicorp/raft (Go) with BoltDB';
   const footer = [
-    'Bars show the median round, and lines span the lowest and the highest. Each comparison has its own scale.',
-    `Three servers share ${machine.cores} cores, and sync every write. Node ${machine.node}.`,
-    'Both sides use default Raft settings for snapshots and failover. Elsewhere, Go uses the fastest settings tried.',
+    'Bars show the median round, and lines span the lowest',
+    'and the highest. Each comparison has its own scale.',
+    `Three servers share ${machine.cores} cores, and sync every write.`,
+    `Node ${machine.node}. Both sides use default Raft settings`,
+    'for snapshots and failover. Elsewhere, Go uses the',
+    'fastest settings tried.',
   ].join('\n');
   const drawn: PlotElement = Plot.plot({
     document: parseHTML('<!doctype html><html><body></body></html>').document,
@@ -121,9 +126,13 @@ export function renderChart({ rows, machine }: Results): string {
     x: { type: 'identity', axis: null },
     y: { type: 'identity', axis: null },
     marks: [
-      text(heading, MARGIN, 26, { fontSize: 17, fontWeight: 700 }),
+      text(heading, MARGIN, 28, { fontSize: 16, fontWeight: 700, lineHeight: 1.2 }),
       ...marks,
-      text(footer, MARGIN, height - FOOTER_HEIGHT, { fontSize: 12, lineHeight: 1.4 }),
+      text(footer, MARGIN, height - FOOTER_HEIGHT - 6, {
+        lineAnchor: 'top',
+        fontSize: 12,
+        lineHeight: 1.4,
+      }),
     ],
   });
   drawn.setAttribute('xmlns', 'http://www.w3.org/2000/svg');
