@@ -71,6 +71,23 @@ async function doubleClick(page: Page, selector: string): Promise<void> {
   }
 }
 
+/** Resizes a leader's bar to each width, and returns its visible text, marking any clipped part. */
+function visibleLabels(page: Page, widths: readonly number[]): Promise<unknown> {
+  return page.evaluate(`${JSON.stringify(widths)}.map((width) => {
+    const bar = document.querySelector('.lane .leads');
+    const before = bar.style.width;
+    bar.style.width = width + 'px';
+    const { right, bottom } = bar.getBoundingClientRect();
+    const parts = [...bar.children].map((part) => {
+      const box = part.getBoundingClientRect();
+      if (box.top >= bottom) return '';
+      return box.right > right ? '(clipped)' : part.textContent;
+    });
+    bar.style.width = before;
+    return parts.join('');
+  })`);
+}
+
 /** Generates load so that the charts in the screenshots have data. */
 async function writeFor(seconds: number, write: () => Promise<unknown>) {
   for (let i = 0; i < seconds * 10; i += 1) {
@@ -124,6 +141,11 @@ describe(`the dashboard in ${BROWSER}`, () => {
     }
     await page.setViewport({ width: 360, height: 800 });
     expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThan(361);
+    expect(await visibleLabels(page, [10, 60, 200])).toEqual([
+      '',
+      'leads',
+      expect.stringMatching(/^leads, term \d+$/),
+    ]);
 
     const changes = [
       ['transfer', `Make ${third.id} the leader?`, '.timeline li:first-child', `${third.id} leads`],
@@ -155,5 +177,7 @@ describe(`the dashboard in ${BROWSER}`, () => {
     }
     await expectText(page, '.finding').toContain('No server returned its status.');
     await expectText(page, '.diagnosis strong').toBe('DOWN');
+    await expectText(page, '.advice').toContain('again with its data');
+    await expectText(page, '.advice').not.toContain('Raft port');
   });
 });

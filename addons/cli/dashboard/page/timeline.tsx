@@ -58,10 +58,11 @@ function Lane({ samples, ids, id }: Props & { readonly id: string }): JSX.Elemen
           <div
             key={first.serial}
             class={role}
-            title={`${formatTime(first.timeMs)}: ${role}`}
+            title={`${formatTime(first.timeMs)}: ${role === 'leads' ? `leads, ${state}` : role}`}
             style={{ left: percent(startMs - fromMs), width: percent(endMs - startMs) }}
           >
-            <span>{role === 'leads' ? `leads, ${state}` : role === 'down' && role}</span>
+            {(role === 'leads' || role === 'down') && <span>{role}</span>}
+            {role === 'leads' && <span>, {state}</span>}
           </div>
         );
       })}
