@@ -19,6 +19,13 @@ describe.each([
     const staying = startProgram(program, ['--stay']);
     await staying.waitForOutput('Ctrl-C stops them');
     const [, url = ''] = /curl (\S+\/status)/.exec(staying.output) ?? [];
+    expect(staying.output).toMatch(/^ {2}npx --no-install quorate dashboard 127\.0\.0\.1:\d+$/m);
+    const servers = [...staying.output.matchAll(/process (\d+), data in (.*)/g)];
+    expect(servers).toHaveLength(3);
+    for (const [, pid, data = ''] of servers) {
+      expect(process.kill(Number(pid), 0)).toBe(true);
+      expect(readdirSync(data)).not.toEqual([]);
+    }
     const second = await runProgram(program);
     expect(second.out).toMatch(/^PASS: .*\n\n\$ npx --no-install quorate status .*\nHEALTHY /m);
     expect(second.out).toMatch(new RegExp(`npm run ${script} -- --stay\n$`));

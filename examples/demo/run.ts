@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual, parseArgs, promisify } from 'node:util';
 import type { Load } from './load.ts';
-import { type Entry, findPorts, type Name, type Servers } from './servers.ts';
+import { type Entry, findPorts, NAMES, type Name, type Servers } from './servers.ts';
 
 const FIRST_PORT = 7001;
 const PROGRESS_INTERVAL_MS = 100;
@@ -93,6 +93,12 @@ function printNextSteps(servers: Servers): void {
   printLine(`  curl -X PUT -d hello ${servers.url('node2')}/kv/greeting`);
   printLine(`  curl ${servers.url('node3')}/kv/greeting`);
   printLine(`  curl ${servers.url('node1')}/status`);
+  printLine('Watch the cluster in a browser, and kill a process to see it fail over:');
+  printLine(`  npx --no-install quorate dashboard ${servers.address('node1')}`);
+  for (const name of NAMES) {
+    printLine(`  ${name}: process ${servers.pid(name)}, data in ${join(servers.directory, name)}`);
+  }
+  printLine(`Their logs are in ${servers.directory}`);
   printLine('The servers are still running. Ctrl-C stops them and deletes their data.');
 }
 
