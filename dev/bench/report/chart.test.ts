@@ -4,7 +4,7 @@ import { RESULTS_FILE } from '../plan/plan.ts';
 import { renderChart } from './chart.ts';
 
 /** The width of a page's content on a phone that is 375 px wide. */
-const PHONE_WIDTH = 343;
+const PHONE_WIDTH = 311;
 
 it('keeps its text at 10 px or more when it is scaled to a phone', () => {
   const svg = renderChart(JSON.parse(readText(RESULTS_FILE)));

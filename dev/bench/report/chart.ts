@@ -23,7 +23,7 @@ const LINE_HEIGHT = 20;
 const TITLE_HEIGHT = 56;
 const ROW_HEIGHT = 126;
 const HEADER_HEIGHT = 70;
-const FOOTER_HEIGHT = 100;
+const FOOTER_HEIGHT = 110;
 /** The chart sets its own background, because the web page's theme may differ from the system's. */
 const STYLE = `<style>
   svg { background: #ffffff; color: #1f2328; }
@@ -130,7 +130,6 @@ export function renderChart({ rows, machine }: Results): string {
       ...marks,
       text(footer, MARGIN, height - FOOTER_HEIGHT - 6, {
         lineAnchor: 'top',
-        fontSize: 12,
         lineHeight: 1.4,
       }),
     ],
