@@ -113,6 +113,7 @@ export const KEYWORDS: Readonly<Record<string, string>> = {
   'Network partitions and split brain': 'partition',
   'Linearizable reads and stale reads': 'stale',
   'Backup and restore': 'backup',
+  Benchmarks: 'throughput latency',
   'Writing a log store': 'log store write own',
   "Import a Go server's data": 'move migrate boltdb files',
 };

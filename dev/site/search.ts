@@ -13,7 +13,7 @@ import type { Guide } from './guides.ts';
 import { ROW_NAME } from './links.ts';
 
 /** Pages whose headings should not outrank the guides or the API symbols that they name. */
-const SECONDARY_PAGE = /^CHANGELOG|api-parity/;
+const SECONDARY_PAGE = /^CHANGELOG|api-parity|benchmark-results/;
 
 /** A section or table row that can appear as a search result. */
 export interface SearchTarget {

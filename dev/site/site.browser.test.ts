@@ -311,9 +311,11 @@ it.each(['index', 'examples/raft-kv/index'])(
   async (path) => {
     const source = 'examples/raft-kv/fsm.ts';
     expect(await select(path, '.col-content a', 'href')).toContain(`${siteURL}/${source}.html`);
-    expect(await select(source, '.col-content pre > code', 'innerText')).toEqual([
-      readText(source).trim(),
-    ]);
+    await page.goto(`${siteURL}/${source}.html`);
+    // Line breaks are elements, which only count as text once they are rendered.
+    await page.waitForSelector('pre > code', { visible: true });
+    const shown = await page.evaluate(`document.querySelector('pre > code').innerText.trim()`);
+    expect(shown).toBe(readText(source).trim());
   },
 );
 
