@@ -131,6 +131,15 @@ export function inConfiguration(configuration: Configuration, id: ServerID): boo
   return serverOf(configuration, id) !== undefined;
 }
 
+/** True if both list the same servers in the same order. */
+export function isSameConfiguration(one: Configuration, other: Configuration): boolean {
+  const isListed = ({ id, address, suffrage }: Server, at: number): boolean => {
+    const server = other.servers[at];
+    return server?.id === id && server.address === address && server.suffrage === suffrage;
+  };
+  return one.servers.length === other.servers.length && one.servers.every(isListed);
+}
+
 /** Returns the voters. */
 export function votersOf(configuration: Configuration): Server[] {
   return configuration.servers.filter((server) => server.suffrage === ServerSuffrage.Voter);

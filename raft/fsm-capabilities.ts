@@ -24,6 +24,8 @@ export interface FSMCapabilities {
    * anything that `copyLog` normalizes, and must copy what it passes to user code.
    */
   readonly sharesEntries: boolean;
+  /** True for a batching adapter around a state machine that receives only commands. */
+  readonly dropsConfigurations: boolean;
 }
 
 /** The description of an application's FSM, and of any wrapper. It is safe for every FSM. */
@@ -33,6 +35,7 @@ const DEFAULTS: FSMCapabilities = {
   slicer: null,
   databases: null,
   sharesEntries: false,
+  dropsConfigurations: false,
 };
 
 /**

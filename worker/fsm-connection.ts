@@ -19,6 +19,11 @@ const CRASH_GRACE_MS = 10_000;
 const ONE_NODE = 'call newWorkerFSM() once for each newRaft()';
 const CLOSED = 'the worker FSM is closed, by close() or by the shutdown of its node';
 
+interface HostedInterfaces {
+  readonly hasCheckRestore: boolean;
+  readonly receivesConfigurations: boolean;
+}
+
 /** The main thread's connection to an `FSMServer`: sends its requests, and tracks its lifetime. */
 export class FSMConnection implements FSMThread {
   readonly #thread: WorkerThread<ThreadTasks>;
@@ -51,12 +56,13 @@ export class FSMConnection implements FSMThread {
     else queueMicrotask(() => listener(failure));
   }
 
-  /** Creates the FSM in the thread. Resolves with whether it has `checkRestore`. */
-  async start(url: string, { argument, transfer }: ClonedArgument): Promise<boolean> {
+  /** Creates the FSM in the thread. Resolves with the optional interfaces that it has. */
+  async start(url: string, { argument, transfer }: ClonedArgument): Promise<HostedInterfaces> {
     const events = this.#events.threadPort;
     const request = { kind: 'start', url, argument, events } as const;
-    const [hasCheckRestore] = await this.send(request, [events, ...transfer]);
-    if (this.#crash === null) return hasCheckRestore === true;
+    const [checks, configures] = await this.send(request, [events, ...transfer]);
+    if (this.#crash === null)
+      return { hasCheckRestore: checks === true, receivesConfigurations: configures === true };
     await this.close().catch(() => {}); // The uncaught error is the one to report.
     throw this.#crash;
   }

@@ -10,7 +10,7 @@ import { systemClock } from '../internal/time/clock.ts';
 import { BatchApplyError } from '../raft/apply-failure.ts';
 import { asError, codeOf, hasCode } from '../raft/errors.ts';
 import { LateCalls } from '../raft/late-calls.ts';
-import type { FSM } from '../raft/ports/fsm.ts';
+import { type FSM, receivesConfigurations } from '../raft/ports/fsm.ts';
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
 import { rebuildSnapshot } from '../raft/runtime/fsm/rebuild-snapshot.ts';
 import { MemorySink, persistFSM } from '../raft/runtime/snapshot/persist.ts';
@@ -43,7 +43,7 @@ export const host: ThreadTasks['host'] = async (request) => {
     const create = await importFactory(request.url);
     const fsm = await create(request.argument);
     fsmServer = new FSMServer(fsm);
-    return { results: [typeof fsm.checkRestore === 'function'] };
+    return { results: [typeof fsm.checkRestore === 'function', receivesConfigurations(fsm)] };
   } catch (thrown) {
     if (!(thrown instanceof BatchApplyError)) return { error: encodeValue(asError(thrown)) };
     return { error: encodeValue(thrown.cause), index: thrown.range.first };

@@ -243,8 +243,9 @@ export async function newWorkerFSM<T = Record<string, (...parameters: unknown[])
   );
   const connection = new FSMConnection(thread);
   try {
-    const fsm: FSM = new ForwardingFSM(connection, await connection.start(url, cloned));
-    declareCapabilities(fsm, { thread: connection });
+    const { hasCheckRestore, receivesConfigurations } = await connection.start(url, cloned);
+    const fsm: FSM = new ForwardingFSM(connection, hasCheckRestore);
+    declareCapabilities(fsm, { thread: connection, dropsConfigurations: !receivesConfigurations });
     // Only the thread knows the FSM's methods, and it checks each call.
     return fsm as WorkerFSM<T>;
   } catch (error) {

@@ -8,6 +8,7 @@ import { finishCatchUp } from './membership/new-server.ts';
 import { describeNode, lastIndexOf, type NodeState } from './node-state.ts';
 import { Commitment } from './replication/commitment.ts';
 import { dispatch } from './replication/proposal.ts';
+import { repeatedConfiguration } from './snapshot/repeat-configuration.ts';
 import { abandonRestore } from './snapshot/restore.ts';
 import { Leadership } from './state-parts.ts';
 import { firstNoopData } from './validate/cluster-id.ts';
@@ -27,7 +28,7 @@ export function startLeadership(node: NodeState, now: Now, out: Effects): void {
   updatePeers(node, leadership, now, out);
   const data = firstNoopData(node) ?? node.formerMembers.encode();
   const noop = { type: LogType.LogNoop, data, extensions: null };
-  dispatch(node, leadership, [noop], now, out);
+  dispatch(node, leadership, [noop, ...repeatedConfiguration(node)], now, out);
   out.setTimer('lease', node.config.leaderLeaseTimeoutMs);
 }
 

@@ -40,6 +40,7 @@ export interface CoreConfig {
   trailingLogs: number;
   readonly shutdownOnRemove: boolean;
   readonly preVote: boolean;
+  readonly fsmReceivesConfigurations: boolean;
 }
 
 /** The node's identity and its peer address codec. */

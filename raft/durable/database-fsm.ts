@@ -49,6 +49,7 @@ function newDatabaseFSM(fsm: DurableFSM): BatchingFSM {
   };
   declareCapabilities(adapter, {
     slicer: capabilitiesOf(fsm).slicer,
+    dropsConfigurations: true,
     databases: {
       all: [database],
       used: () => [database],

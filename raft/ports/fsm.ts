@@ -87,7 +87,8 @@ export interface BatchingFSM extends FSM {
 export interface ConfigurationStore extends FSM {
   /**
    * Receives a committed configuration, in log order with the commands. As in Go, a
-   * {@link BatchingFSM} gets it in `applyBatch` instead. Go:
+   * {@link BatchingFSM} gets it in `applyBatch` instead. Unlike in Go, the current configuration
+   * follows every `raft.restore()` and `recoverCluster`, so it may equal the previous one. Go:
    * `ConfigurationStore.StoreConfiguration`.
    *
    * @param index the configuration's log index, starting at 1
@@ -163,6 +164,11 @@ export function isCheckingFSM(fsm: FSM): fsm is CheckingFSM {
 /** True when `fsm` receives configurations. */
 export function isConfigurationStore(fsm: FSM): fsm is ConfigurationStore {
   return hasMethod(fsm, 'storeConfiguration');
+}
+
+/** False if `fsm` receives only commands. */
+export function receivesConfigurations(fsm: FSM): boolean {
+  return isBatchingFSM(fsm) || isConfigurationStore(fsm);
 }
 
 /** Throws `ERR_INVALID_FSM_RESULT` unless `applyBatch` returned one result for each entry. */

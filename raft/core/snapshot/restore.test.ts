@@ -28,14 +28,14 @@ import {
 } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { CoreConfig, NodeState } from '../node-state.ts';
 
 const REQUEST_ID = 7;
 const META = { version: 1, index: 50, size: 100 };
 
 /** Creates a term 2 leader with log [1, 2] committed and no heartbeats in flight. */
-function leader(): NodeState {
-  const node = newNode();
+function leader(config: Partial<CoreConfig> = {}): NodeState {
+  const node = newNode({ config });
   const { out } = elect(node);
   for (const sendHeartbeat of effectsOfKind(out, 'sendHeartbeat'))
     heartbeatReplied(node, sendHeartbeat);
@@ -314,4 +314,39 @@ it('completes a user restore in a single-voter cluster', () => {
   expect(
     effectsOfKind(stepPeerLoop(node, { kind: 'appended', leadership, index: 52 }), 'post'),
   ).toHaveLength(1);
+});
+
+describe('a restore for an FSM that receives configurations', () => {
+  const config = { fsmReceivesConfigurations: true };
+  const appendedTypes = (out: Effects) =>
+    singleEffect(out, 'startAppend').entries.map(({ type }) => type);
+
+  it('resolves only when the repeated configuration is applied', () => {
+    const out = complete(leader(config));
+    expect(appendedTypes(out)).toEqual([LogType.LogNoop, LogType.LogConfiguration]);
+    expect(singleEffect(out, 'bindEntry').index).toBe(META.index + 3);
+  });
+
+  it('repeats no configuration under protocol version 1', () => {
+    const out = complete(leader({ ...config, protocolVersion: 1 }));
+    expect(appendedTypes(out)).toEqual([LogType.LogNoop]);
+  });
+
+  it('can be repeated before that configuration is committed', () => {
+    const node = leader(config);
+    complete(node);
+    expect(singleEffect(restore(node, META, 8), 'writeRestore').configurationIndex).toBe(1);
+  });
+
+  it('aborts a removal, which would append a second uncommitted configuration', () => {
+    const node = leader(config);
+    const { RemoveServer } = ConfigurationChangeCommand;
+    const change = { command: RemoveServer, serverID: 'b', serverAddress: '', prevIndex: 0 };
+    step(node, { kind: 'changeConfiguration', change, requestID: 9 });
+    expect(leadershipOf(node).removal).not.toBeNull();
+    expect(effectsOfKind(complete(node), 'fail')).toContainEqual(
+      expect.objectContaining({ requestID: 9, error: ErrAbortedByRestore }),
+    );
+    expect(leadershipOf(node).removal).toBeNull();
+  });
 });

@@ -1,5 +1,6 @@
 import { assert } from '../../../internal/assert.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { isSameConfiguration } from '../../configuration.ts';
 import {
   ErrAbortedByRestore,
   ErrLeadershipLost,
@@ -16,6 +17,7 @@ import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { confirmLeadership } from '../read/verify-leader.ts';
 import { dispatch } from '../replication/proposal.ts';
 import type { Leadership } from '../state-parts.ts';
+import { repeatedConfiguration } from './repeat-configuration.ts';
 
 function restoreError(node: NodeState, { version }: RestoredMeta): Error | null {
   const { leadership, configurations } = node;
@@ -28,8 +30,9 @@ function restoreError(node: NodeState, { version }: RestoredMeta): Error | null 
   if (version < SnapshotVersionMin || version > SnapshotVersionMax) {
     return new RaftError('ERR_UNSUPPORTED_SNAPSHOT', `unsupported snapshot version ${version}`);
   }
-  const { latestIndex, committedIndex } = configurations;
-  if (latestIndex === committedIndex) return null;
+  const { latest, latestIndex, committed, committedIndex } = configurations;
+  // A repeated configuration cannot commit on diverged followers, which this restore would repair.
+  if (isSameConfiguration(latest, committed)) return null;
   return new RaftError(
     'ERR_RESTORE_TOO_EARLY',
     `cannot restore snapshot now, wait until the configuration entry at ${latestIndex} has been ` +
@@ -54,8 +57,8 @@ export const onRestore: Handler<'restore'> = (node, { meta, requestID }, _now, o
     version: meta.version,
     index,
     term: leadership.term,
-    configuration: configurations.latest,
-    configurationIndex: configurations.latestIndex,
+    configuration: configurations.committed,
+    configurationIndex: configurations.committedIndex,
     clusterID: node.clusterID,
     size: meta.size,
   });
@@ -135,7 +138,14 @@ export const onRestoreStored: Handler<'restoreStored'> = (node, { error }, now, 
   leadership.reads.deferAll();
   node.logger.info({ index }, 'restored user snapshot');
   const noop = { type: LogType.LogNoop, data: null, extensions: null };
-  const noopIndex = dispatch(node, leadership, [noop], now, out);
-  leadership.restoreGrace = { noopIndex, deadlineMs: now.ms + node.config.restoreGraceMs };
-  out.push({ kind: 'bindEntry', requestIDs: [requestID], index: noopIndex });
+  const repeated = repeatedConfiguration(node);
+  // A removal has passed its check that no other configuration is uncommitted.
+  if (repeated.length > 0 && leadership.removal !== null) {
+    out.fail(leadership.removal.requestID, ErrAbortedByRestore);
+    leadership.removal = null;
+  }
+  const lastIndex = dispatch(node, leadership, [noop, ...repeated], now, out);
+  const deadlineMs = now.ms + node.config.restoreGraceMs;
+  leadership.restoreGrace = { noopIndex: index + 1, deadlineMs };
+  out.push({ kind: 'bindEntry', requestIDs: [requestID], index: lastIndex });
 };

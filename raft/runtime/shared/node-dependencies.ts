@@ -3,7 +3,8 @@ import { requireSync } from '../../../internal/callbacks.ts';
 import { invalidConfig } from '../../../internal/checks.ts';
 import { type Config, DEFAULT_RESTORE_GRACE_MS } from '../../config.ts';
 import type { CoreConfig, Self } from '../../core/node-state.ts';
-import type { FSM } from '../../ports/fsm.ts';
+import { capabilitiesOf } from '../../fsm-capabilities.ts';
+import { type FSM, receivesConfigurations } from '../../ports/fsm.ts';
 import type { LogStore } from '../../ports/log.ts';
 import type { MetricSink, MetricSinkOptions } from '../../ports/metrics.ts';
 import type { SnapshotStore } from '../../ports/snapshot.ts';
@@ -50,7 +51,10 @@ export function selfOf(
 }
 
 /** The config values that the core reads. */
-export function coreConfigOf(config: Config, preVote: boolean, limits: NodeLimits): CoreConfig {
+export function coreConfigOf(
+  { config, limits, fsm }: NodeDependencies,
+  preVote: boolean,
+): CoreConfig {
   return {
     protocolVersion: config.protocolVersion,
     heartbeatTimeoutMs: config.heartbeatTimeout,
@@ -65,5 +69,7 @@ export function coreConfigOf(config: Config, preVote: boolean, limits: NodeLimit
     trailingLogs: config.trailingLogs,
     shutdownOnRemove: config.shutdownOnRemove,
     preVote,
+    fsmReceivesConfigurations:
+      receivesConfigurations(fsm) && !capabilitiesOf(fsm).dropsConfigurations,
   };
 }

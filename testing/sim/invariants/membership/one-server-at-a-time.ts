@@ -1,4 +1,4 @@
-import type { Configuration } from '../../../../raft/configuration.ts';
+import { type Configuration, isSameConfiguration } from '../../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../../raft/ports/log.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
@@ -39,7 +39,11 @@ export const oneServerAtATime: Invariant = {
     const check = (node: NodeView, { index, term, data }: Log): void => {
       const before = facts.configurationBefore(index, term) ?? storedBefore(node, index, term);
       if (before === undefined || data === null) return;
-      const count = votersThatDiffer(before, decodeConfiguration(data));
+      const after = decodeConfiguration(data);
+      // After a restore or a recovery, a leader repeats its configuration, which is not a change.
+      const followsNoop = facts.entry(index - 1, term)?.type === LogType.LogNoop;
+      if (followsNoop && isSameConfiguration(before, after)) return;
+      const count = votersThatDiffer(before, after);
       if (count > 1) violated(`${node.id} changed ${count} voters at index ${index}`);
       if (facts.leaderOf(term) !== node.id || ledAlone.has(term)) return;
       if (index <= (lastChange.get(term) ?? 0)) return;
