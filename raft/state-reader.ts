@@ -30,6 +30,8 @@ export class StateReader implements CountingReader {
   #pendingReads = 0;
   #isDelegated = false;
   #hasReturned = false;
+  /** True once a late read cannot matter: the method has failed, or was a check that stopped early. */
+  #isDecided = false;
   /** Set once the FSM's method has succeeded. */
   #lateCalls: LateCalls | undefined;
 
@@ -87,17 +89,30 @@ export class StateReader implements CountingReader {
    *
    * @param lateCalls is told if the FSM reads on after the method has succeeded
    */
-  async readWith(method: () => unknown, lateCalls?: LateCalls): Promise<void> {
+  readWith(method: () => unknown, lateCalls?: LateCalls): Promise<void> {
+    return this.#run(method, false, lateCalls);
+  }
+
+  /** Like {@link readWith}, for a method that changes no state, and so may stop after any read. */
+  checkWith(method: () => unknown): Promise<void> {
+    return this.#run(method, true);
+  }
+
+  async #run(method: () => unknown, isCheck: boolean, lateCalls?: LateCalls): Promise<void> {
     try {
       throwIfError(await method());
+      if (this.#failure !== null) throw this.#failure;
+      this.#isDecided = isCheck && this.#readBytes > 0;
+      if (this.#isDecided || this.#isComplete || this.#isDelegated) return;
+      if (this.#isInLoop && this.#pendingReads > 0) throw lateReadError();
+      this.#lateCalls = lateCalls;
+      lateCalls?.expect();
+    } catch (error) {
+      this.#isDecided = true;
+      throw error;
     } finally {
       this.#hasReturned = true;
     }
-    if (this.#failure !== null) throw this.#failure;
-    if (this.#isComplete || this.#isDelegated) return;
-    if (this.#isInLoop && this.#pendingReads > 0) throw lateReadError();
-    this.#lateCalls = lateCalls;
-    lateCalls?.expect();
   }
 
   get #isComplete(): boolean {
@@ -120,8 +135,7 @@ export class StateReader implements CountingReader {
     } finally {
       this.#pendingReads -= 1;
     }
-    if (this.#isComplete) return END;
-    throw lateReadError();
+    return this.#isComplete ? END : this.#refuse(lateReadError());
   }
 
   #accept(next: IteratorResult<Uint8Array>): Read {
@@ -137,11 +151,22 @@ export class StateReader implements CountingReader {
     return END;
   }
 
-  #readLate(): Read {
+  #readLate(): Read | Promise<never> {
     // A stream that reads ahead asks for the end even if its consumer already has every byte.
     if (this.#isComplete) return END;
     const error = lateReadError();
     this.#lateCalls?.reportRead(error);
+    return this.#refuse(error);
+  }
+
+  /**
+   * Answers a read that has outlived the method. An abandoned stream has no listener for an error,
+   * which would crash the process, and it must not see an end either. The read therefore never
+   * settles, unless its caller has left or nothing else would reveal the mistake.
+   */
+  #refuse(error: Error): Promise<never> {
+    const isKnown = this.#isDecided || this.#lateCalls !== undefined;
+    if (isKnown && this.#isInLoop && !this.#isDelegated) return new Promise(() => {});
     throw error;
   }
 }

@@ -8,7 +8,7 @@ import { systemClock } from '../internal/time/clock.ts';
 import { TimeSlices } from '../internal/time/time-slicer.ts';
 import { LateCalls } from '../raft/late-calls.ts';
 import { type FSM, type FSMSnapshot, isCheckingFSM } from '../raft/ports/fsm.ts';
-import type { CountingReader, RestoreReader, SnapshotSink } from '../raft/ports/snapshot.ts';
+import type { RestoreReader, SnapshotSink } from '../raft/ports/snapshot.ts';
 import { persistInto } from '../raft/runtime/snapshot/persist.ts';
 import { StateReader } from '../raft/state-reader.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
@@ -43,12 +43,7 @@ function encodeResponse(response: unknown): EncodedValue {
   }
 }
 
-/** Passes a snapshot to an FSM method; see {@link StateReader.readWith}. */
-function readWith(
-  method: (reader: RestoreReader & CountingReader) => unknown,
-  { meta, sizeBytes, port }: RestoreRequest,
-  lateCalls?: LateCalls,
-): Promise<void> {
+function openReader({ meta, sizeBytes, port }: RestoreRequest): StateReader & RestoreReader {
   async function* chunks(): AsyncGenerator<Uint8Array> {
     for await (const chunk of main.read()) {
       fillYoungHeap(chunk.length);
@@ -56,8 +51,7 @@ function readWith(
     }
   }
   const main = new StreamClient(port);
-  const reader = Object.assign(new StateReader(chunks(), sizeBytes), { meta });
-  return reader.readWith(() => method(reader), lateCalls);
+  return Object.assign(new StateReader(chunks(), sizeBytes), { meta });
 }
 
 async function persist(
@@ -130,9 +124,10 @@ export class FSMServer {
         this.#snapshots.set(request.snapshotID, await hosted.snapshot());
         return [];
       case 'restore':
-        await hosted.restore(() =>
-          readWith((reader) => this.#fsm.restore(reader), request, this.#lateCalls),
-        );
+        await hosted.restore(() => {
+          const reader = openReader(request);
+          return reader.readWith(() => this.#fsm.restore(reader), this.#lateCalls);
+        });
         return [];
       case 'stop':
         hosted.stop();
@@ -147,9 +142,11 @@ export class FSMServer {
       case 'release':
         await this.#release(request.snapshotID);
         return [];
-      case 'checkRestore':
-        await readWith((reader) => this.#fsm.checkRestore?.(reader), request);
+      case 'checkRestore': {
+        const reader = openReader(request);
+        await reader.checkWith(() => this.#fsm.checkRestore?.(reader));
         return [];
+      }
     }
   }
 

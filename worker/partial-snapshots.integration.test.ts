@@ -29,10 +29,13 @@ const MODULE = `data:text/javascript,${encodeURIComponent(`
         release() {},
       };
     },
+    async checkRestore(reader) {
+      await new Promise((resume) => Readable.from(reader).once('data', resume));
+    },
     async restore(reader) {
       const readRest = async () => { for await (const { length } of reader) this.size += length; };
       if (style === 'not awaited') return void readRest().catch(() => {});
-      this.readLate = () => readRest().catch(() => {});
+      this.readLate = () => void readRest();
       if (style === 'late read') return;
       for await (const { length } of style === 'header' ? Readable.from(reader) : reader) {
         this.size = length;
@@ -73,6 +76,16 @@ describe('a restarted worker FSM', () => {
 
   it('reads on in a second loop', async () => {
     expect(await (await restart('two loops')).fsm.call('read')).toBe(SIZE_BYTES);
+  });
+
+  it('may abandon a stream in checkRestore()', async () => {
+    const { fsm, raft } = await restart('two loops');
+    await raft.apply(Uint8Array.of(1));
+    const backup = raft.snapshot();
+    await backup;
+    const { meta, reader } = await backup.open();
+    await raft.restore(meta, reader);
+    expect(await fsm.call('read')).toBe(SIZE_BYTES);
   });
 
   it('may destroy a stream that is reading ahead', async () => {

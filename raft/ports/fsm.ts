@@ -48,7 +48,7 @@ export interface FSM {
    * an earlier snapshot may still be persisting.
    *
    * The restore fails if this method throws, rejects, returns an error, swallows a read error, or
-   * returns while it is still reading.
+   * returns while it is still reading. The abandoned read then never settles.
    * **A failure stops a running node**, because its state is then unknown. On restart, the node
    * restores the latest stored snapshot. To reject a snapshot and keep running, implement
    * {@link FSM.checkRestore}.
@@ -67,8 +67,8 @@ export interface FSM {
    * `ERR_FSM_RESTORE` and keeps running.
    *
    * Other methods run concurrently, so it must depend only on the bytes and have no side effects.
-   * It is not called at startup, or if the store's sinks do not implement `ReadableSnapshotSink`.
-   * No Go equivalent.
+   * It may return once it has read enough, such as a header. It is not called at startup, or if the
+   * store's sinks do not implement `ReadableSnapshotSink`. No Go equivalent.
    */
   checkRestore?(reader: RestoreReader): MaybePromise<void>;
 }

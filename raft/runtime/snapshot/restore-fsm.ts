@@ -80,7 +80,7 @@ export interface RestoreSources {
   readonly acceptDataLoss?: boolean;
 }
 
-type ReadOptions = Pick<RestoreSources, 'signal' | 'stopwatch' | 'lateCalls'>;
+type ReadOptions = Pick<RestoreSources, 'signal' | 'stopwatch'>;
 
 /** The fields of a snapshot that are logged. */
 type SnapshotSummary = Pick<SnapshotMeta, 'id' | 'index' | 'term' | 'size'>;
@@ -95,25 +95,18 @@ export type RestorableSnapshot = Pick<OpenSnapshot, 'reader'> & { readonly meta:
 
 /** Passes a snapshot to an FSM method, then releases it. Rejects with `ERR_FSM_RESTORE`. */
 async function readWith(
-  method: (reader: CountedReader) => unknown,
+  read: (reader: CountedReader) => Promise<void>,
   { meta, reader }: RestorableSnapshot,
   logger: Logger,
   clock: Clock,
   options: ReadOptions,
 ): Promise<void> {
-  const { stopwatch, lateCalls } = options;
   const message = 'snapshot restore progress';
   const progress = new SnapshotProgress(logger, clock, message, meta.size, snapshotLogFields(meta));
   const held = new ReleasableReader(reader);
   try {
-    const counted = new CountedReader(meta, held, progress, options);
-    await counted.readWith(() => {
-      stopwatch?.enter();
-      const restoring = method(counted);
-      stopwatch?.leave();
-      return restoring;
-    }, lateCalls);
-    stopwatch?.leave();
+    await read(new CountedReader(meta, held, progress, options));
+    options.stopwatch?.leave();
   } catch (error) {
     throw wrapError('ERR_FSM_RESTORE', `failed to restore snapshot ${meta.id}`, error);
   } finally {
@@ -131,7 +124,8 @@ export function checkRestore(
   clock: Clock,
   signal?: AbortSignal,
 ): Promise<void> {
-  return readWith((reader) => fsm.checkRestore?.(reader), opened, silentLogger, clock, { signal });
+  const check = (reader: CountedReader) => reader.checkWith(() => fsm.checkRestore?.(reader));
+  return readWith(check, opened, silentLogger, clock, { signal });
 }
 
 /** Restores an FSM from an open snapshot. Go: `fsmRestoreAndMeasure`. */
@@ -140,8 +134,16 @@ export async function restoreFsm(
   opened: RestorableSnapshot,
 ): Promise<void> {
   const { fsm, logger, telemetry = silentTelemetry(), clock = systemClock } = sources;
+  const { stopwatch, lateCalls } = sources;
+  const restore = (reader: CountedReader): Promise<void> =>
+    reader.readWith(() => {
+      stopwatch?.enter();
+      const restoring = fsm.restore(reader);
+      stopwatch?.leave();
+      return restoring;
+    }, lateCalls);
   const startMs = telemetry.nowMs();
-  await readWith((reader) => fsm.restore(reader), opened, logger, clock, sources);
+  await readWith(restore, opened, logger, clock, sources);
   const durationMs = telemetry.nowMs() - startMs;
   telemetry.record('raft.fsm.restore', durationMs);
   telemetry.record('raft.fsm.lastRestoreDuration', durationMs);

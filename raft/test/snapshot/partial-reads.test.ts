@@ -1,3 +1,4 @@
+import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { applyMany, startWithLeader } from '../../../dev/fixtures/behavior.ts';
@@ -13,12 +14,13 @@ import { LateCalls } from '../../late-calls.ts';
 import type { DurableFSM } from '../../ports/durable-fsm.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 import { DurableState } from '../../runtime/snapshot/durable-state.ts';
-import { restoreFsm } from '../../runtime/snapshot/restore-fsm.ts';
+import { checkRestore, restoreFsm } from '../../runtime/snapshot/restore-fsm.ts';
 
 type Chunks = AsyncIterable<Uint8Array>;
 type Restore = (reader: Chunks) => Promise<void> | void;
 
 const LATE = 'still reading a snapshot after its method had returned';
+const NEWLINE = 10;
 const CHUNKS = 4;
 const CHUNK_BYTES = 100;
 const SIZE_BYTES = CHUNKS * CHUNK_BYTES;
@@ -26,8 +28,33 @@ const SIZE_BYTES = CHUNKS * CHUNK_BYTES;
 async function* chunks(): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < CHUNKS; at += 1) {
     await turn();
-    yield new Uint8Array(CHUNK_BYTES).fill(at);
+    yield new Uint8Array(CHUNK_BYTES).fill(at).fill(NEWLINE, 0, 1);
   }
+}
+
+/** Tells what became of `promise` in the time that it takes to read every chunk. */
+async function fateOf(promise: Promise<unknown> | undefined): Promise<string> {
+  let fate = 'pending';
+  promise?.then(
+    () => (fate = 'resolved'),
+    () => (fate = 'rejected'),
+  );
+  for (let at = 0; at <= 2 * CHUNKS; at += 1) await turn();
+  return fate;
+}
+
+/** Reads the first line, and leaves a stream behind that is reading ahead. */
+function headerReader(fail: boolean) {
+  let ended: Promise<unknown> | undefined;
+  async function method(reader: Chunks): Promise<void> {
+    const input = Readable.from(reader);
+    ended = new Promise((end, error) => input.on('end', end).on('error', error));
+    for await (const _line of createInterface({ input })) {
+      if (fail) throw new Error('unknown format');
+      return;
+    }
+  }
+  return { method, fate: () => fateOf(ended) };
 }
 
 /** Returns a `restore` that passes a snapshot to `stage`, as a node does. */
@@ -59,21 +86,30 @@ describe.each(['restore', 'stage'])('the reader of %s()', (name) => {
     expect(Uint8Array.from(seen)).toEqual(await allBytes(chunks()));
   });
 
-  it('fails the restore, and the read, if the method does not await it', async () => {
+  it('fails the restore if the method does not await a read, which never settles', async () => {
     let outcome: Promise<unknown> | undefined;
     const restoring = read((reader) => {
-      outcome = allBytes(reader).catch((error: unknown) => error);
+      outcome = allBytes(reader);
     });
     await expect(restoring).rejects.toThrow(LATE);
-    expect(await outcome).toMatchObject({ code: 'ERR_SNAPSHOT_CLOSED' });
+    expect(await fateOf(outcome)).toBe('pending');
   });
 
-  it('fails and reports a read that starts after the method has returned', async () => {
+  it.each([
+    [false, LATE],
+    [true, 'unknown format'],
+  ])('sends no error to a stream that the method abandons (throws: %s)', async (fail, message) => {
+    const { method, fate } = headerReader(fail);
+    await expect(read(method)).rejects.toThrow(message);
+    expect(await fate()).toBe('pending');
+  });
+
+  it('reports a read that starts after the method has returned', async () => {
     let kept: Chunks = chunks();
     const lateCalls = await read((reader) => {
       kept = reader;
     });
-    await expect(allBytes(kept)).rejects.toThrow(LATE);
+    expect(await fateOf(allBytes(kept))).toBe('pending');
     expect((await lateCalls.lateRead).message).toContain(LATE);
   });
 
@@ -106,6 +142,36 @@ describe.each(['restore', 'stage'])('the reader of %s()', (name) => {
     const lateCalls = await read(method);
     for (let at = 0; at < CHUNKS; at += 1) await turn();
     expect(() => lateCalls.throwIfAny()).not.toThrow();
+  });
+});
+
+describe('the reader of checkRestore()', () => {
+  const check = (method: Restore) =>
+    checkRestore(
+      { checkRestore: method },
+      { meta: backupMeta(SIZE_BYTES), reader: chunks() },
+      systemClock,
+    );
+
+  it.each([
+    [false, 'resolved'],
+    [true, 'rejected'],
+  ])('lets a check abandon a stream after the header (throws: %s)', async (fail, verdict) => {
+    const { method, fate } = headerReader(fail);
+    expect(await fateOf(check(method))).toBe(verdict);
+    expect(await fate()).toBe('pending');
+  });
+
+  it('fails a check that has not awaited its first read', async () => {
+    await expect(check((reader) => void allBytes(reader))).rejects.toThrow(LATE);
+  });
+
+  it('rejects a first read after the check has passed, which nothing else would reveal', async () => {
+    let kept: Chunks = chunks();
+    await check((reader) => {
+      kept = reader;
+    });
+    await expect(allBytes(kept)).rejects.toThrow(LATE);
   });
 });
 
