@@ -4,7 +4,7 @@ import { nextTurn } from '../internal/time/next-turn.ts';
 import { sleep, unstoppableTimers } from '../internal/time/wait.ts';
 
 /** How long a snapshot is held back if the FSM may still be reading or writing. */
-const LATE_CALL_GRACE_MS = 1000;
+export const LATE_CALL_GRACE_MS = 1000;
 
 /**
  * Records the reads and writes that one FSM makes after its `restore` or `persist` has returned.
@@ -17,11 +17,19 @@ export class LateCalls {
   readonly #read = newDeferred<Error>();
   /** Resolves with the error of the first late read, after which the FSM must not be used. */
   readonly lateRead = this.#read.promise;
+  /** True once a `persist` has returned without closing its sink, so it may still write. */
+  hasLeftSinkOpen = false;
+  #lateWrite: Error | null = null;
   #error: Error | null = null;
   #isExpected = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** The error of the first late write, or null. */
+  get lateWrite(): Error | null {
+    return this.#lateWrite;
   }
 
   reportRead(error: Error): void {
@@ -30,6 +38,7 @@ export class LateCalls {
   }
 
   reportWrite(error: Error): void {
+    this.#lateWrite ??= error;
     this.#error ??= error;
   }
 

@@ -7,6 +7,7 @@ import { asError, hasCode, wrapError } from '../raft/errors.ts';
 import type { FSMThread } from '../raft/ports/fsm-thread.ts';
 import type { ClonedArgument } from './arguments.ts';
 import { decodeValue, type EncodedValue } from './cloned-values.ts';
+import { LateWritePorts } from './late-write-ports.ts';
 import type { HostRequest, ThreadTasks } from './protocol.ts';
 import { ThreadEvents } from './thread-events.ts';
 
@@ -26,6 +27,7 @@ interface HostedInterfaces {
 
 /** The main thread's connection to an `FSMServer`: sends its requests, and tracks its lifetime. */
 export class FSMConnection implements FSMThread {
+  readonly lateWrites: LateWritePorts;
   readonly #thread: WorkerThread<ThreadTasks>;
   readonly #events = new ThreadEvents((cause) => this.#crashed(cause));
   #isClaimed = false;
@@ -37,6 +39,7 @@ export class FSMConnection implements FSMThread {
 
   constructor(thread: WorkerThread<ThreadTasks>) {
     this.#thread = thread;
+    this.lateWrites = new LateWritePorts(thread.stopped);
     void thread.stopped.then((cause) => {
       this.#events.close();
       this.#threadFailed(cause);

@@ -1,6 +1,5 @@
 /** The worker thread's side of `newWorkerFSM`: turns requests into calls to the application's FSM. */
 
-import type { MessagePort } from 'node:worker_threads';
 import { assert } from '../internal/assert.ts';
 import { invalidArgument } from '../internal/checks.ts';
 import { fillYoungHeap } from '../internal/gc.ts';
@@ -13,6 +12,7 @@ import { persistInto } from '../raft/runtime/snapshot/persist.ts';
 import { StateReader } from '../raft/state-reader.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
 import { HostedFSM } from './hosted-fsm.ts';
+import { lateWriteSender } from './late-write-ports.ts';
 import {
   type HostRequest,
   notCloneableError,
@@ -20,6 +20,8 @@ import {
   unpackEntries,
 } from './protocol.ts';
 import { BufferedWriter, StreamClient } from './thread-io.ts';
+
+type PersistRequest = HostRequest & { kind: 'persist' };
 
 const RESERVED_METHODS = [
   'apply',
@@ -56,15 +58,14 @@ function openReader({ meta, sizeBytes, port }: RestoreRequest): StateReader & Re
 
 async function persist(
   snapshot: FSMSnapshot,
-  sinkID: string,
-  port: MessagePort,
+  { sinkID, port, lateWritePort }: PersistRequest,
   lateCalls: LateCalls,
 ): Promise<void> {
   const main = new StreamClient(port);
   const output = new BufferedWriter((chunk) => main.write(chunk));
   const timer = setInterval(() => output.flushIfIdle(), IDLE_FLUSH_MS);
   const slices = new TimeSlices(systemClock);
-  const sink: SnapshotSink = {
+  const sink: SnapshotSink & { withdraw(): void } = {
     id: () => sinkID,
     async write(chunk) {
       const writtenBytes = await output.write(chunk);
@@ -75,6 +76,7 @@ async function persist(
     // The node closes or cancels the store's sink, depending on the result of `persistInto`.
     close: async () => {},
     cancel: async () => {},
+    withdraw: lateWriteSender(lateWritePort),
   };
   try {
     await persistInto(sink, snapshot, undefined, undefined, lateCalls);
@@ -173,10 +175,10 @@ export class FSMServer {
     }
   }
 
-  async #persist({ snapshotID, sinkID, port }: HostRequest & { kind: 'persist' }) {
-    const snapshot = this.#snapshots.get(snapshotID);
+  async #persist(request: PersistRequest) {
+    const snapshot = this.#snapshots.get(request.snapshotID);
     assert(snapshot !== undefined, 'a snapshot is persisted before it is released');
-    await persist(snapshot, sinkID, port, this.#lateCalls);
+    await persist(snapshot, request, this.#lateCalls);
   }
 
   async #release(id: number): Promise<void> {

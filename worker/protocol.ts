@@ -49,6 +49,7 @@ export type HostRequest =
       readonly snapshotID: number;
       readonly sinkID: string;
       readonly port: MessagePort;
+      readonly lateWritePort: MessagePort;
     }
   | RestoreRequest
   | { readonly kind: 'stop' | 'close' };
@@ -76,6 +77,8 @@ export function notCloneableError(what: string, cause: unknown): RaftError {
 export interface BuildTask {
   /** Carries {@link StreamRequest}s. The main thread closes it to cancel the build. */
   readonly port: MessagePort;
+  /** See `LateWritePorts`. */
+  readonly lateWritePort: MessagePort;
   readonly base: {
     readonly meta: Pick<SnapshotMeta, 'id' | 'index' | 'term' | 'size'>;
     /** `null` if the data must be requested over `port`. */

@@ -20,6 +20,7 @@ import type { StateFile } from '../snapshot/file/state-file.ts';
 import { encodeValue } from './cloned-values.ts';
 import { importFactory, importModule } from './fsm-module.ts';
 import { FSMServer } from './fsm-server.ts';
+import { lateWriteSender } from './late-write-ports.ts';
 import type { ThreadTasks } from './protocol.ts';
 import { forwardOutput, forwardUncaughtErrors } from './thread-events.ts';
 import { BuildOutput, StreamClient } from './thread-io.ts';
@@ -88,6 +89,7 @@ export const build: ThreadTasks['build'] = async (task) => {
       sink,
       signal,
       onProgress,
+      onLateWrite: lateWriteSender(task.lateWritePort),
       lateCalls,
     });
     return await storeOperation(() => sink.finish());

@@ -11,6 +11,7 @@ import {
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
 import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
 import { type FileSummary, isWorkerSnapshotSink } from '../snapshot/file/state-file.ts';
+import { LateWritePorts } from './late-write-ports.ts';
 import { watchMemory } from './memory-guard.ts';
 import type { BuildTask, ThreadTasks } from './protocol.ts';
 import { StreamServer } from './stream-server.ts';
@@ -22,6 +23,7 @@ export const FSM_METHODS = ['apply', 'applyBatch', 'storeConfiguration', 'snapsh
 export class WorkerBuilder implements SnapshotBuilder {
   readonly verification: Partial<VerificationLimits>;
   readonly #thread: WorkerThread<ThreadTasks>;
+  readonly #lateWrites: LateWritePorts;
   readonly #fsm: FSM;
   readonly #originalMethods: ReadonlyMap<string, unknown>;
   #replacedMethod: Error | null = null;
@@ -37,6 +39,7 @@ export class WorkerBuilder implements SnapshotBuilder {
   ) {
     this.verification = verification;
     this.#thread = thread;
+    this.#lateWrites = new LateWritePorts(thread.stopped);
     this.#fsm = fsm;
     this.#originalMethods = new Map(FSM_METHODS.map((name) => [name, Reflect.get(fsm, name)]));
   }
@@ -86,12 +89,13 @@ export class WorkerBuilder implements SnapshotBuilder {
     try {
       const task = {
         port: server.threadPort,
+        lateWritePort: this.#lateWrites.open(build.onLateWrite),
         base: describeBase(base),
         config,
         sinkID: sink.id(),
         outputPath,
       };
-      const running = this.#thread.run('build', task, [server.threadPort]);
+      const running = this.#thread.run('build', task, [task.port, task.lateWritePort]);
       const result = await watchMemory(running, (reason) => this.#thread.terminate(reason));
       if ('restoreError' in result) {
         const cause = result.restoreError;

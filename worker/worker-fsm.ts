@@ -7,7 +7,7 @@ import { performStep, wrapError } from '../raft/errors.ts';
 import { declareCapabilities } from '../raft/fsm-capabilities.ts';
 import type { BatchingFSM, FSM, FSMSnapshot } from '../raft/ports/fsm.ts';
 import type { Log } from '../raft/ports/log.ts';
-import type { RestoreReader } from '../raft/ports/snapshot.ts';
+import { lateWriteReporters, type RestoreReader } from '../raft/ports/snapshot.ts';
 import { StateReader } from '../raft/state-reader.ts';
 import { parseWorkerFSMArguments, type WorkerFSMOptions } from './arguments.ts';
 import { decodeValue, type EncodedValue, encodeValue } from './cloned-values.ts';
@@ -127,12 +127,12 @@ class ForwardingFSM implements BatchingFSM {
     return {
       persist: async (sink) => {
         const sinkID = sink.id();
-        await this.#sendWithStreams({ sink }, (port) => ({
-          kind: 'persist',
-          snapshotID,
-          sinkID,
-          port,
-        }));
+        const lateWritePort = this.#connection.lateWrites.open(lateWriteReporters.get(sink));
+        await this.#sendWithStreams(
+          { sink },
+          (port) => ({ kind: 'persist', snapshotID, sinkID, port, lateWritePort }),
+          [lateWritePort],
+        );
         // The thread has already waited for late writes.
         await sink.close();
       },
@@ -176,10 +176,14 @@ class ForwardingFSM implements BatchingFSM {
   async #sendWithStreams(
     streams: Streams,
     newRequest: (port: MessagePort) => HostRequest,
+    otherPorts: readonly MessagePort[] = [],
   ): Promise<void> {
     const server = new StreamServer(streams);
     try {
-      await this.#connection.send(newRequest(server.threadPort), [server.threadPort]);
+      await this.#connection.send(newRequest(server.threadPort), [
+        server.threadPort,
+        ...otherPorts,
+      ]);
     } finally {
       const closed = server.close();
       // As with an inline FSM, do not wait for a read that the FSM has abandoned.

@@ -125,8 +125,11 @@ export interface FSMSnapshot {
    * reject with `ErrRaftShutdown`.
    *
    * A write after this method has returned fails the snapshot if it is not yet stored, and every
-   * later one. To catch such a write, the node waits one second if the method leaves the sink open
-   * and has written nothing, or has not awaited a write.
+   * later one, unless it is empty. `NodeStatus.snapshotFailure` reports it, and the file store stops
+   * using a snapshot that it has already stored. To catch such a write, the node waits one second if
+   * the method leaves the sink open and has written nothing, or has not awaited a write. It also
+   * holds back the first periodic snapshot of a run if the sink is left open or is in a worker
+   * thread, for a third of `Config.snapshotInterval` and at most one second.
    *
    * A returned promise is awaited, and any value but an error is ignored, so
    * `persist: (sink) => sink.write(bytes)` is enough. Go: `FSMSnapshot.Persist`.

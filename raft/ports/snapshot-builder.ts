@@ -23,6 +23,8 @@ export interface SnapshotBuild {
   readonly signal: AbortSignal;
   /** Tells the node that the build is not stuck. */
   readonly onProgress: () => void;
+  /** Tells the node that `persist` wrote after it had returned. The build may have ended long ago. */
+  readonly onLateWrite: () => void;
 }
 
 /** Limits that determine when the node verifies a build by comparing it with the live FSM. */

@@ -151,6 +151,17 @@ export const sinkStreams = sharedByCopies(
 );
 
 /**
+ * For each sink that a `persist` has received, the function that tells the node of a late write. A
+ * worker FSM calls it, because its writes never reach the sink once `persist` has returned.
+ *
+ * @internal
+ */
+export const lateWriteReporters = sharedByCopies(
+  'lateWriteReporters',
+  new WeakMap<SnapshotSink, () => void>(),
+);
+
+/**
  * The snapshot that `FSM.restore` receives: its bytes, and its position in the log (§7). Go passes
  * only the bytes.
  *

@@ -25,7 +25,7 @@ interface Rebuild extends Omit<SnapshotBuild, 'base' | 'sink'> {
  */
 export async function rebuildSnapshot(
   fsm: FSM,
-  { base, entries, config, sink, signal, onProgress, lateCalls }: Rebuild,
+  { base, entries, config, sink, signal, onProgress, onLateWrite, lateCalls }: Rebuild,
   clock: Clock = systemClock,
 ): Promise<void> {
   if (base !== null) await restoreBase(fsm, base, clock, signal, onProgress);
@@ -42,19 +42,22 @@ export async function rebuildSnapshot(
   signal.throwIfAborted();
   let storeError: Error | undefined;
   // persist() may close its sink, as in Go, but only the node may publish the snapshot.
-  const writeOnlySink = writeOnly({
-    id: () => sink.id(),
-    async write(chunk) {
-      assertBytes('chunk', chunk);
-      onProgress();
-      try {
-        return await sink.write(chunk);
-      } catch (thrown) {
-        storeError ??= new SnapshotStoreError(thrown);
-        throw thrown;
-      }
+  const writeOnlySink = writeOnly(
+    {
+      id: () => sink.id(),
+      async write(chunk) {
+        assertBytes('chunk', chunk);
+        onProgress();
+        try {
+          return await sink.write(chunk);
+        } catch (thrown) {
+          storeError ??= new SnapshotStoreError(thrown);
+          throw thrown;
+        }
+      },
     },
-  });
+    onLateWrite,
+  );
   try {
     await persistFSM(fsm, writeOnlySink, signal, lateCalls);
   } catch (thrown) {

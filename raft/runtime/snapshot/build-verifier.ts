@@ -1,11 +1,12 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { TimeSlicer } from '../../../internal/time/time-slicer.ts';
 import { asError, performStep } from '../../errors.ts';
+import type { LateCalls } from '../../late-calls.ts';
 import type { SnapshotBuilder, VerificationLimits } from '../../ports/snapshot-builder.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { DigestSink } from './digest-sink.ts';
-import { persistFSM } from './persist.ts';
+import { type LateWrites, persistFSM } from './persist.ts';
 import { ProgressWatch } from './progress-watch.ts';
 import { type CapturedState, runBuild, type StateEpoch } from './snapshot-build.ts';
 
@@ -42,6 +43,17 @@ const LIKELY_CAUSES =
 
 /** The live FSM's encoding at some index. */
 type LiveEncoding = CapturedState<DigestSink>;
+
+/** Reports late writes, but does not wait for one while commands are paused. The build does. */
+function withoutWaiting(lateCalls: LateCalls): LateWrites {
+  return {
+    hasLeftSinkOpen: false,
+    reportWrite: (error) => lateCalls.reportWrite(error),
+    expect() {},
+    async wait() {},
+    throwIfAny() {},
+  };
+}
 
 /**
  * Compares snapshot builds with the live FSM: once per run whatever that costs, and again while it
@@ -161,13 +173,13 @@ export class BuildVerifier {
     epoch: StateEpoch,
     isRequired = this.#isRequired(epoch),
   ): Promise<DigestSink | null> {
-    const { dependencies, clock, node } = this.#context;
+    const { dependencies, clock, node, lateCalls } = this.#context;
     if (epoch.signal.aborted) return null;
     const maxBytes = isRequired ? undefined : MAX_ENCODING_BYTES;
     const sink = new DigestSink(MAX_ENCODING_BYTES, maxBytes, new TimeSlicer(clock).start());
     const startMs = clock.monotonicMs();
     try {
-      await persistFSM(dependencies.fsm, sink, epoch.signal);
+      await persistFSM(dependencies.fsm, sink, epoch.signal, withoutWaiting(lateCalls));
       return sink;
     } catch (thrown) {
       const isExpected = sink.isFull || epoch.signal.aborted;

@@ -5,6 +5,7 @@ import { MemorySink } from './persist.ts';
 
 /** Reduces a snapshot to its size and CRC-32, and keeps its bytes only while they are few. */
 export class DigestSink extends MemorySink {
+  withdrawStored: (() => void) | null = null;
   readonly #maxKeptBytes: number;
   #crc = 0;
 
@@ -17,6 +18,11 @@ export class DigestSink extends MemorySink {
   /** True if the snapshot was too large to keep. */
   get isLarge(): boolean {
     return this.sizeBytes > this.#maxKeptBytes;
+  }
+
+  /** Called after a late write. Passes that on to the sink that has stored the bytes, if any. */
+  withdraw(): void {
+    this.withdrawStored?.();
   }
 
   /** Returns the snapshot, or `null` if it was too large to keep. */

@@ -2,18 +2,38 @@ import { onAbort } from '../../../internal/abort.ts';
 import { forwardTo } from '../../../internal/forward-to.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { TimeSlices } from '../../../internal/time/time-slicer.ts';
-import { hasMethod } from '../../../internal/type-guards.ts';
+import { hasMethod, isBytes } from '../../../internal/type-guards.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import { asError, throwIfError } from '../../errors.ts';
 import type { LateCalls } from '../../late-calls.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
-import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
+import { lateWriteReporters, type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
 import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
 import { SlicingWriter } from './slicing-writer.ts';
 
 function closedError(): RaftError {
   const message = 'the snapshot is closed for writing: persist() must await all its writes';
   return new RaftError('ERR_SNAPSHOT_CLOSED', message);
+}
+
+/** The part of {@link LateCalls} that a `persist` uses. */
+export type LateWrites = Pick<
+  LateCalls,
+  'hasLeftSinkOpen' | 'reportWrite' | 'expect' | 'wait' | 'throwIfAny'
+>;
+
+/**
+ * Returns the function to call when `persist` writes after it has succeeded. The snapshot may be
+ * stored by then, and no restart may take it for a whole one, so a sink that can is asked to
+ * `withdraw()` it. The function does not retain any other sink, which may hold the data.
+ */
+export function lateWriteReporter(sink: object, lateCalls?: LateWrites): () => void {
+  let stored = hasMethod(sink, 'withdraw') ? sink : null;
+  return () => {
+    lateCalls?.reportWrite(closedError());
+    void stored?.withdraw();
+    stored = null;
+  };
 }
 
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
@@ -114,7 +134,7 @@ export async function persistInto(
   snapshot: FSMSnapshot,
   signal?: AbortSignal,
   onSinkCall?: (result: Promise<unknown>) => void,
-  lateCalls?: LateCalls,
+  lateCalls?: LateWrites,
 ): Promise<void> {
   lateCalls?.throwIfAny();
   const ends: string[] = [];
@@ -122,7 +142,6 @@ export async function persistInto(
   let closed: Promise<void> | null = null;
   let isOver = false;
   let hasSucceeded = false;
-  let isWithdrawn = false;
   const writer = new SlicingWriter((chunk) => {
     if (signal?.aborted) return Promise.reject(signal.reason);
     // After `persist` has failed, the caller may close the sink's file.
@@ -131,16 +150,13 @@ export async function persistInto(
     onSinkCall?.(result);
     return result;
   });
-  const reportLateWrite = (): void => {
-    lateCalls?.reportWrite(closedError());
-    // The snapshot may be stored by now, and no restart may take it for a whole one.
-    if (!isWithdrawn && hasMethod(sink, 'withdraw')) void sink.withdraw();
-    isWithdrawn = true;
-  };
+  const reportLateWrite = lateWriteReporter(sink, lateCalls);
   // These methods are own properties, so the FSM can wrap the sink with spread or spy on it.
   const watched: SnapshotSink = {
     id: () => sink.id(),
     write(chunk) {
+      // The snapshot lacks nothing if a final flush finds its buffer empty.
+      if (writes.hasEnded && isBytes(chunk) && chunk.length === 0) return Promise.resolve(0);
       const result = writes.track(() => writer.write(chunk));
       if (!writes.hasEnded) return result;
       if (hasSucceeded) reportLateWrite();
@@ -163,6 +179,7 @@ export async function persistInto(
   };
   Object.setPrototypeOf(watched, forwardTo(sink));
   sinkStreams.set(watched, writes.streams);
+  lateWriteReporters.set(watched, reportLateWrite);
   const stopListening = signal && onAbort(signal, () => writes.interrupt(signal.reason));
   try {
     throwIfError(await snapshot.persist(watched));
@@ -170,6 +187,7 @@ export async function persistInto(
       const text = 'persist() canceled the sink, but did not throw an error';
       throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);
     }
+    if (closed === null && lateCalls !== undefined) lateCalls.hasLeftSinkOpen = true;
     const looksUnfinished = closed === null && writes.looksUnfinished;
     await writes.end();
     // No await before `wait`, or a concurrent snapshot could take the delay instead of this one.
@@ -187,14 +205,22 @@ export async function persistInto(
   }
 }
 
-/** Returns a sink for a `persist` that may close or cancel it, as in Go, which then does nothing. */
-export function writeOnly(sink: Pick<SnapshotSink, 'id' | 'write'>): SnapshotSink {
+/**
+ * Returns a sink for a `persist` that may close or cancel it, as in Go, which then does nothing.
+ *
+ * @param withdraw called after a late write; see {@link lateWriteReporter}
+ */
+export function writeOnly(
+  sink: Pick<SnapshotSink, 'id' | 'write'>,
+  withdraw = lateWriteReporter(sink),
+): SnapshotSink & { withdraw(): void } {
   const ignore = async (): Promise<void> => {};
   return {
     id: () => sink.id(),
     write: (chunk) => sink.write(chunk),
     close: ignore,
     cancel: ignore,
+    withdraw,
   };
 }
 
@@ -247,7 +273,7 @@ export async function persistFSM(
   fsm: FSM,
   sink: SnapshotSink,
   signal?: AbortSignal,
-  lateCalls?: LateCalls,
+  lateCalls?: LateWrites,
 ): Promise<void> {
   const { snapshot } = await callSnapshot(fsm);
   try {

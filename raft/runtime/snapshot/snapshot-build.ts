@@ -16,6 +16,7 @@ import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
 import { sizeOf } from '../log/entries.ts';
 import type { NodeContext } from '../shared/context.ts';
+import { lateWriteReporter } from './persist.ts';
 import type { ProgressWatch } from './progress-watch.ts';
 
 /**
@@ -114,6 +115,7 @@ async function feedBuilder(
       sink,
       signal,
       onProgress: watch.progress,
+      onLateWrite: lateWriteReporter(sink, context.lateCalls),
     });
   } finally {
     await base?.reader.release();

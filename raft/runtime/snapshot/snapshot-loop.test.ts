@@ -196,7 +196,8 @@ describe('periodic snapshots', () => {
     await time.pass(5000);
     expect(taken).toEqual([]);
     context.node.snapshotIndex = 0;
-    await time.pass(1001);
+    // The first one also waits for a late write, for a third of the interval.
+    await time.pass(1001 + 334);
     expect(taken).toEqual(['10@2']);
     await time.pass(1001);
     expect(taken).toHaveLength(2);

@@ -11,6 +11,7 @@ import { ManualClock } from '../../../dev/fixtures/transport/manual-clock.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { allBytes } from '../../../testing/kit/all-bytes.ts';
+import type { Config } from '../../config.ts';
 import { LateCalls } from '../../late-calls.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
@@ -68,9 +69,9 @@ class CustomFSM extends ListFSM {
 }
 
 /** A sole voter with one good snapshot, later commands, and the given `persist` from now on. */
-async function start(persist: Persist) {
+async function start(persist: Persist, config: Partial<Config> = {}) {
   const fsm = new CustomFSM();
-  const cluster = await startWithLeader(1, { fsm, config: { trailingLogs: 0 } });
+  const cluster = await startWithLeader(1, { fsm, config: { trailingLogs: 0, ...config } });
   const { time, raft, leader } = cluster;
   await applyMany(cluster, leader, 2);
   await time.result(raft.snapshot());
@@ -137,6 +138,78 @@ describe('a snapshot on a running node', () => {
     expect((await time.error(raft.snapshot()))?.message).toContain(LATE);
     expect(await leader.snaps.list()).toEqual(stored);
     expect(leader.store.firstIndex()).toBe(firstIndex);
+    await nodes.close();
+  });
+});
+
+describe('a write after the snapshot was stored', () => {
+  async function writeLate(chunk: Uint8Array) {
+    let write = async (): Promise<unknown> => 0;
+    const cluster = await start((sink) => {
+      write = () => sink.write(chunk);
+      return sink.write(BYTES);
+    });
+    await cluster.time.result(cluster.raft.snapshot());
+    await write();
+    return cluster;
+  }
+
+  it('shows in the status at once, and for the rest of the run', async () => {
+    const { nodes, time, raft } = await writeLate(BYTES);
+    const failure = { code: 'ERR_SNAPSHOT_CLOSED', summary: expect.stringContaining('partial') };
+    expect(raft.status().snapshotFailure).toMatchObject({ ...failure, count: 1 });
+    for (let round = 0; round < 2; round += 1) await time.error(raft.snapshot());
+    expect(raft.status().snapshotFailure).toMatchObject({ ...failure, count: 2 });
+    await nodes.close();
+  });
+
+  it('is harmless if it is empty', async () => {
+    const { nodes, time, raft } = await writeLate(new Uint8Array());
+    expect(raft.status().snapshotFailure).toBeNull();
+    expect(await time.error(raft.snapshot())).toBeNull();
+    await nodes.close();
+  });
+});
+
+describe('the first periodic snapshot', () => {
+  const periodic = (snapshotInterval: number) => ({ snapshotInterval, snapshotThreshold: 1 });
+
+  it('fails, and keeps the log, if a write arrives 800 ms late', async () => {
+    const { nodes, time, raft, leader, before, firstIndex } = await start(async (sink, sleep) => {
+      await sink.write(BYTES);
+      void sleep(800).then(() => sink.write(BYTES));
+    }, periodic(3000));
+    await time.until(() => raft.status().snapshotFailure !== null);
+    await time.pass(1000);
+    expect(await leader.snaps.list()).toEqual(before);
+    expect(leader.store.firstIndex()).toBe(firstIndex);
+    await nodes.close();
+  });
+
+  it.each([
+    [600, 'open', 200],
+    [6000, 'open', 1000],
+    [6000, 'closed', 0],
+  ])('with an interval of %i ms and the sink left %s, waits %i ms', async (ms, left, holdMs) => {
+    let returnedMs = 0;
+    const { nodes, time, leader } = await start(async (sink) => {
+      await sink.write(BYTES);
+      if (left === 'closed') await sink.close();
+      returnedMs = time.clock.monotonicMs();
+    }, periodic(ms));
+    // The snapshot that `start` took has left its sink open.
+    const { fsm } = leader;
+    await time.result(leader.stop());
+    leader.prepareRestart(fsm);
+    await time.result(leader.start());
+    await nodes.leader();
+    // Only the first one waits.
+    for (const expectedMs of [holdMs, 0]) {
+      await applyMany({ time }, leader, 1);
+      const index = String(leader.raft.lastIndex());
+      await time.until(() => leader.raft.stats()['last_snapshot_index'] === index);
+      expect(time.clock.monotonicMs() - returnedMs).toBeCloseTo(expectedMs, -2);
+    }
     await nodes.close();
   });
 });

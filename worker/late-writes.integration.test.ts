@@ -1,0 +1,61 @@
+import { setTimeout } from 'node:timers/promises';
+import { BroadcastChannel } from 'node:worker_threads';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory, until } from '../dev/fixtures/real-world.ts';
+import { startSoleVoter } from '../dev/fixtures/snapshot/sole-voter.ts';
+import type { FSM } from '../index.ts';
+import { newFileSnapshotStore } from '../snapshot/index.ts';
+import { withSnapshotWorker } from './with-snapshot-worker.ts';
+import { newWorkerFSM } from './worker-fsm.ts';
+
+/** `persist` awaits its header, and writes once more when the test broadcasts a message. */
+const MODULE = `data:text/javascript,${encodeURIComponent(`
+  import { BroadcastChannel, isMainThread } from 'node:worker_threads';
+  export default ({ name, failsInThread }) => ({
+    apply() {},
+    snapshot: () => ({
+      async persist(sink) {
+        if (failsInThread && !isMainThread) throw new Error('cannot build');
+        await sink.write(Uint8Array.of(1));
+        const channel = new BroadcastChannel(name);
+        channel.onmessage = () => {
+          sink.write(Uint8Array.of(2)).catch(() => {});
+          channel.close();
+        };
+      },
+      release() {},
+    }),
+    async restore(reader) { for await (const _ of reader); },
+  });`)}`;
+
+const UNVERIFIED = { verifyLargeState: false };
+
+describe.each<[string, (name: string) => Promise<FSM>, number]>([
+  ['newWorkerFSM', (name) => newWorkerFSM(MODULE, { name }), 1],
+  ['a verified snapshot', (name) => withSnapshotWorker(MODULE, { name }), 1],
+  ['a build', (name) => withSnapshotWorker(MODULE, { name }, UNVERIFIED), 2 ** 20],
+  ['a fallback', (name) => withSnapshotWorker(MODULE, { name, failsInThread: true }), 1],
+])('a late write in %s', (_, create, commandBytes) => {
+  it('withdraws the stored snapshot, and shows in the status', async () => {
+    const directory = await temporaryDirectory(onTestFinished);
+    const snaps = await newFileSnapshotStore(directory, 2, { write() {} });
+    const config = { trailingLogs: 0, diskTimeout: 60_000 };
+    const { raft, store } = await startSoleVoter(await create(directory), { snaps, config });
+    await raft.apply(new Uint8Array(commandBytes));
+    await raft.snapshot();
+    expect(await snaps.list()).toHaveLength(1);
+
+    const channel = new BroadcastChannel(directory);
+    onTestFinished(() => channel.close());
+    channel.postMessage('write');
+    await until(() => raft.status().snapshotFailure?.code === 'ERR_SNAPSHOT_CLOSED');
+    while ((await snaps.list()).length > 0) await setTimeout(1);
+    await expect(raft.snapshot()).rejects.toThrow('must await all its writes');
+    await raft.shutdown();
+
+    const restarted = await create(directory);
+    await expect(startSoleVoter(restarted, { store, snaps })).rejects.toMatchObject({
+      code: 'ERR_STATE_CORRUPT',
+    });
+  });
+});
