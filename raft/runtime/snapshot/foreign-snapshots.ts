@@ -1,4 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
+import { Configuration, type ServerID } from '../../configuration.ts';
 import type { ClusterID } from '../../core/state-parts.ts';
 import { lineageAfterLoss, lineageOf, recoveredClusterID } from '../../core/validate/cluster-id.ts';
 import type { SnapshotMeta, SnapshotStore } from '../../ports/snapshot.ts';
@@ -12,12 +13,13 @@ import {
   type SnapshotEnd,
   type StableStore,
 } from '../../ports/stable.ts';
-import { compareSnapshots } from '../log/usable-log.ts';
+import { compareSnapshots, dataLossError } from '../log/usable-log.ts';
 import type { NodeContext } from '../shared/context.ts';
 
 /** What a server knows about its own snapshots. */
 interface Owner {
   readonly clusterID: ClusterID;
+  readonly serverID: ServerID;
   /** The snapshot that its log depends on. */
   readonly needed: SnapshotEnd;
   /** True while a recovery at startup is pending, which picks a random cluster ID. */
@@ -55,6 +57,20 @@ function isOwn(meta: SnapshotMeta, owner: Owner): boolean {
 }
 
 /**
+ * True if the server's lineage began with a recovery that gave up this snapshot. The recovery's own
+ * snapshot has the same index and term.
+ */
+function wasGivenUp(
+  meta: SnapshotMeta,
+  { clusterID, serverID }: Pick<Owner, 'clusterID' | 'serverID'>,
+): boolean {
+  const lineage = lineageOf(clusterID);
+  if (!meta.clusterID || lineageOf(meta.clusterID) === lineage) return false;
+  const alone = new Configuration([{ id: serverID, address: '' }]);
+  return lineage === lineageAfterLoss(alone, meta.index);
+}
+
+/**
  * Throws if another cluster wrote one of the snapshots. Those from before a recovery may have any
  * ID, so the search ends at the recovery's snapshot, or where that snapshot may have been lost.
  */
@@ -63,6 +79,7 @@ function assertNoneForeign(newestFirst: readonly SnapshotMeta[], owner: Owner): 
   for (const meta of newestFirst) {
     if (!hasOwn && compareSnapshots(meta, owner.needed) < 0) return;
     if (!isOwn(meta, owner)) {
+      if (wasGivenUp(meta, owner)) return;
       const own = owner.clusterID === '' ? 'has no cluster ID' : `is in cluster ${owner.clusterID}`;
       const text =
         `snapshot ${meta.id} belongs to cluster ${meta.clusterID}, but this server ${own}: ` +
@@ -86,7 +103,11 @@ export async function assertNoForeignSnapshots(
 ): Promise<void> {
   const needed = { index: node.snapshotIndex, term: node.snapshotTerm };
   const stored = await dependencies.snaps.list();
-  assertNoneForeign(stored, { clusterID: node.clusterID || clusterID, needed });
+  assertNoneForeign(stored, {
+    clusterID: node.clusterID || clusterID,
+    serverID: node.self.id,
+    needed,
+  });
 }
 
 /**
@@ -97,12 +118,25 @@ export async function assertStoresOfOneCluster(
   stable: StableStore,
   snaps: Pick<SnapshotStore, 'list'>,
 ): Promise<void> {
-  const { clusterID } = await readRecord(stable, IDENTITY);
+  const { clusterID, serverID } = await readRecord(stable, IDENTITY);
   // A server that crashed while it installed its first snapshot learns the ID from that snapshot.
   if (clusterID === '') return;
   const needed = await readRecord(stable, NEEDED_SNAPSHOT);
   const isRecovering = (await readRecord(stable, RECOVERY)) !== null;
-  assertNoneForeign(await snaps.list(), { clusterID, needed, isRecovering });
+  assertNoneForeign(await snaps.list(), { clusterID, serverID, needed, isRecovering });
+}
+
+/**
+ * Rejects with `ERR_STATE_CORRUPT` if the server is about to use a snapshot that a recovery gave up.
+ * Such a snapshot fits the log, but has another state than the one that the log continues.
+ */
+export async function assertNotGivenUp(
+  stable: StableStore,
+  snapshot: SnapshotMeta | null,
+): Promise<void> {
+  if (snapshot === null || !wasGivenUp(snapshot, await readRecord(stable, IDENTITY))) return;
+  const reason = `a recovery gave up snapshot ${snapshot.id}, and its replacement is missing`;
+  throw dataLossError({ reason });
 }
 
 /**

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { applyMany, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { voters } from '../../../dev/fixtures/core.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
@@ -176,6 +176,28 @@ describe("a directory with the server's own snapshots", () => {
   const loseNewest = async ({ files, snaps }: Group): Promise<void> =>
     files.remove(files.join('base', 'snapshots', (await snaps.list())[0]?.id ?? ''));
 
+  /** Gives up the newest snapshot, and loses its replacement. Returns a function that repairs it. */
+  async function loseReplacement(group: Group): Promise<() => void> {
+    const [{ id } = { id: '' }] = await group.snaps.list();
+    const open = group.snaps.open.bind(group.snaps);
+    const spy = vi
+      .spyOn(group.snaps, 'open')
+      .mockImplementation((one) => (one === id ? Promise.reject(new Error('corrupt')) : open(one)));
+    await group.recover(true);
+    await group.start();
+    await group.stop();
+    await loseNewest(group);
+    return () => spy.mockRestore();
+  }
+
+  it.each(['corrupt', 'repaired'])('refuses a %s snapshot that was given up', async (state) => {
+    const group = await stoppedGroup();
+    const repair = await loseReplacement(group);
+    if (state === 'repaired') repair();
+    await expect(group.recover()).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
+    await expect(group.start()).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
+  });
+
   const request = ({ store }: Group, digit: string, acceptLossAfter?: number) =>
     writeRecord(store, RECOVERY, { clusterID: digit.repeat(16), hasBegun: false, acceptLossAfter });
 
@@ -214,6 +236,14 @@ describe("a directory with the server's own snapshots", () => {
         await loseNewest(group);
         await group.recover(true);
       },
+    ],
+    [
+      'the loss of the snapshot that replaced a corrupt one',
+      (group) => loseReplacement(group).then(() => group.recover(true)),
+    ],
+    [
+      'the same loss, and a recovery at startup',
+      (group) => loseReplacement(group).then(() => request(group, 'f', 0)),
     ],
     [
       'a crash before the ID of an installed snapshot was stored',
