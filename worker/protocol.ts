@@ -6,7 +6,7 @@ import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
 import { wrapError } from '../raft/errors.ts';
 import { isLogType, type Log } from '../raft/ports/log.ts';
 import type { RestoreReader, SnapshotMeta } from '../raft/ports/snapshot.ts';
-import type { ReplayConfig } from '../raft/ports/snapshot-builder.ts';
+import type { OwnedChunks, ReplayConfig } from '../raft/ports/snapshot-builder.ts';
 import type { FileSummary, StateFile } from '../snapshot/file/state-file.ts';
 import type { EncodedValue } from './cloned-values.ts';
 import type { FSMModule } from './fsm-module.ts';
@@ -28,6 +28,7 @@ interface RestoreFailure {
 export interface ThreadTasks {
   load(module: FSMModule): Promise<void>;
   build(task: BuildTask): Promise<FileSummary | OutputFailure | RestoreFailure>;
+  compare(snapshots: readonly [OwnedChunks, OwnedChunks]): Promise<boolean>;
   releaseMemory(input: null): Promise<void>;
   /** One function serves all requests, because piscina can reorder the first calls of different ones. */
   host(request: HostRequest): Promise<HostResponse>;

@@ -24,6 +24,7 @@ import { lateWriteSender } from './late-write-ports.ts';
 import type { ThreadTasks } from './protocol.ts';
 import { forwardOutput, forwardUncaughtErrors } from './thread-events.ts';
 import { BuildOutput, StreamClient } from './thread-io.ts';
+import { isSameV8Value } from './v8-values.ts';
 
 const NICE_INCREMENT = 10;
 const MAX_NICE = 19;
@@ -104,6 +105,9 @@ export const build: ThreadTasks['build'] = async (task) => {
     await sink.close();
   }
 };
+
+export const compare: ThreadTasks['compare'] = async ([one, other]) =>
+  isSameV8Value(Buffer.concat(one.splice(0)), Buffer.concat(other.splice(0)));
 
 async function storeOperation<T>(operation: () => T | Promise<T>): Promise<T> {
   try {

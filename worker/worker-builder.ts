@@ -4,6 +4,7 @@ import type { WorkerThread } from '../internal/worker-thread.ts';
 import type { FSM } from '../raft/ports/fsm.ts';
 import {
   MemoryLimitError,
+  type OwnedChunks,
   type SnapshotBuild,
   type SnapshotBuilder,
   type VerificationLimits,
@@ -72,6 +73,18 @@ export class WorkerBuilder implements SnapshotBuilder {
     if (!wroteFile) await this.#run(build, null);
   }
 
+  async isSameV8Value(one: OwnedChunks, other: OwnedChunks): Promise<boolean> {
+    const buffers = [...one, ...other].map(({ buffer }) => buffer);
+    try {
+      const running = this.#thread.run('compare', [one, other], buffers);
+      return await watchMemory(running, (reason) => this.#thread.terminate(reason));
+    } catch (error) {
+      throw this.#thread.failure ?? error;
+    } finally {
+      this.#releaseMemory();
+    }
+  }
+
   close(): Promise<void> {
     return this.#thread.terminate(
       new Error(
@@ -114,11 +127,15 @@ export class WorkerBuilder implements SnapshotBuilder {
     } finally {
       removeAbortListener();
       const closed = server.close();
-      // Best effort. If the thread has stopped, the next snapshot reports it.
-      this.#thread.run('releaseMemory', null).catch(() => {});
+      this.#releaseMemory();
       // The caller may close the stores once the build has settled.
       await closed;
     }
+  }
+
+  /** Best effort. If the thread has stopped, the next snapshot reports it. */
+  #releaseMemory(): void {
+    this.#thread.run('releaseMemory', null).catch(() => {});
   }
 }
 

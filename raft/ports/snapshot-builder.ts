@@ -10,6 +10,9 @@ export interface ReplayConfig {
   readonly skipEntries: readonly string[];
 }
 
+/** A snapshot whose chunks the receiver may detach. */
+export type OwnedChunks = Uint8Array<ArrayBuffer>[];
+
 /** The input and output of one snapshot build. */
 export interface SnapshotBuild {
   /** The snapshot to start from, or `null` if `entries` start at index 1. */
@@ -61,6 +64,8 @@ export interface SnapshotBuilder {
    * `SnapshotStoreError` if the sink fails.
    */
   build(build: SnapshotBuild): Promise<void>;
+  /** Resolves with true if both snapshots are the output of `v8.serialize` for the same value. */
+  isSameV8Value?(one: OwnedChunks, other: OwnedChunks): Promise<boolean>;
   /** Resolves once the builder has stopped. Can be called more than once, and never rejects. */
   close(): Promise<void>;
 }

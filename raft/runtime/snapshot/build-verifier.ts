@@ -39,7 +39,8 @@ const PAUSED = 'paused commands to verify the snapshot worker';
 const LIKELY_CAUSES =
   'Likely causes: a library or global is configured only on the main thread; the live FSM is ' +
   'changed outside apply() and restore(); apply() is not deterministic; or restore() loses or ' +
-  'reorders data. See docs/guides/worker-snapshots.md#verification';
+  'reorders data. A correct FSM also differs if it compresses or frames the output of ' +
+  'v8.serialize(), which encodes equal values differently in two threads. See docs/guides/worker-snapshots.md#verification';
 
 /** The live FSM's encoding at some index. */
 type LiveEncoding = CapturedState<DigestSink>;
@@ -107,16 +108,23 @@ export class BuildVerifier {
     return snapshot && { ...captured, snapshot };
   }
 
-  /** Runs a build up to the index of `live`, and returns whether it wrote the same bytes. */
+  /** Runs a build up to the index of `live`, and returns whether it has the same state. */
   async verify(live: LiveEncoding): Promise<boolean> {
     const { index, term, epoch, snapshot: expected } = live;
     const sink = new DigestSink();
     const range = { index, term, base: epoch.base };
-    await ProgressWatch.run(this.#context, (watch) =>
-      runBuild(this.#context, this.#builder, range, sink, epoch.signal, watch),
-    );
+    let isSame: boolean;
+    try {
+      await ProgressWatch.run(this.#context, (watch) =>
+        runBuild(this.#context, this.#builder, range, sink, epoch.signal, watch),
+      );
+      isSame = sink.equals(expected) || (await this.#isSameValue(expected, sink));
+    } finally {
+      expected.dropIfLarge();
+      sink.dropIfLarge();
+    }
     epoch.signal.throwIfAborted();
-    if (sink.equals(expected)) {
+    if (isSame) {
       const laterBytes = epoch.appliedBytes - live.appliedBytes;
       if (epoch.replayBytes > laterBytes) this.#verified = 'apply';
       else if (this.#verified === 'nothing') this.#verified = 'restore';
@@ -136,6 +144,17 @@ export class BuildVerifier {
     );
     this.#context.node.logger.error({ error: this.#mismatch }, BUILD_DIFFERS);
     return false;
+  }
+
+  /** True if two encodings differ only in how `v8.serialize` represents the same value. */
+  async #isSameValue(live: DigestSink, built: DigestSink): Promise<boolean> {
+    if (!live.isV8 || !built.isV8) return false;
+    // A small encoding is still to be stored.
+    const chunks = live.isLarge ? live.chunks : live.chunks.map((chunk) => chunk.slice());
+    const isSame = await performStep('ERR_SNAPSHOT_WORKER', 'failed to compare the build', () =>
+      this.#builder.isSameV8Value?.(chunks, built.chunks),
+    );
+    return isSame === true;
   }
 
   /** True if the next build must be verified whatever its size. */
@@ -161,6 +180,7 @@ export class BuildVerifier {
     if (epoch.signal.aborted) return false;
     // Commands may have been applied during the build, which makes the first encoding obsolete.
     const first = this.#fsm.fsmIndex === index ? snapshot : await this.#encode(epoch);
+    first?.dropIfLarge();
     await new Promise<void>((resume) => this.#context.clock.setTimer(CLOCK_TICK_MS, resume));
     const second = await this.#encode(epoch);
     // If either encoding failed, assume that encoding is deterministic, so the mismatch is

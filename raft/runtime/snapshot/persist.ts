@@ -226,7 +226,7 @@ export function writeOnly(
 
 /** Collects a snapshot in memory. */
 export class MemorySink implements SnapshotSink {
-  readonly chunks: Uint8Array[] = [];
+  readonly chunks: Uint8Array<ArrayBuffer>[] = [];
   sizeBytes = 0;
   readonly #maxBytes: number;
   readonly #slices: TimeSlices;
