@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { detach } from '../../../dev/fixtures/freed-buffers.ts';
 import { turn } from '../../../dev/fixtures/runtime.ts';
 import { createSinkStream } from '../../../snapshot/sink-stream.ts';
 import { codeOf } from '../../errors.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { MemorySink, persistInto } from './persist.ts';
-import { CHECKED_BYTES, MAX_CHUNK_BYTES } from './slicing-writer.ts';
+import { CHECKED_BYTES, MAX_CHUNK_BYTES, SlicingWriter } from './slicing-writer.ts';
 
 it('rejects a snapshot whose sink stream is still open when persist() returns', async () => {
   const persist = (sink: SnapshotSink) => void createSinkStream(sink).write('first half');
@@ -86,4 +87,13 @@ describe('a chunk that is too large to copy', () => {
     expect(sink.sizeBytes).toBe(sizeBytes);
     expect(sizeBytes).toBeLessThan(MAX_CHUNK_BYTES);
   });
+});
+
+it('rejects a chunk that is transferred after its checked part was written', async () => {
+  const chunk = new Uint8Array(CHECKED_BYTES + 2 * MAX_CHUNK_BYTES);
+  const writer = new SlicingWriter(async ({ byteOffset, length }) => {
+    if (byteOffset >= CHECKED_BYTES) detach(chunk);
+    return length;
+  });
+  await expect(writer.write(chunk)).rejects.toThrow(/is detached/);
 });

@@ -1,5 +1,6 @@
 import { onAbort } from '../../../internal/abort.ts';
 import { forwardTo } from '../../../internal/forward-to.ts';
+import { isFreed } from '../../../internal/free-buffer.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { TimeSlices } from '../../../internal/time/time-slicer.ts';
 import { hasMethod, isBytes } from '../../../internal/type-guards.ts';
@@ -34,6 +35,11 @@ export function lateWriteReporter(sink: object, lateCalls?: LateWrites): () => v
     void stored?.withdraw();
     stored = null;
   };
+}
+
+/** A transferred chunk has no length either, but had data. */
+function isEmpty(chunk: Uint8Array): boolean {
+  return isBytes(chunk) && chunk.length === 0 && !isFreed(chunk);
 }
 
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
@@ -156,7 +162,7 @@ export async function persistInto(
     id: () => sink.id(),
     write(chunk) {
       // The snapshot lacks nothing if a final flush finds its buffer empty.
-      if (writes.hasEnded && isBytes(chunk) && chunk.length === 0) return Promise.resolve(0);
+      if (writes.hasEnded && isEmpty(chunk)) return Promise.resolve(0);
       const result = writes.track(() => writer.write(chunk));
       if (!writes.hasEnded) return result;
       if (hasSucceeded) reportLateWrite();

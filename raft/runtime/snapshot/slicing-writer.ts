@@ -1,6 +1,7 @@
 import { copyBytes } from '../../../internal/bytes.ts';
 import { invalidArgument } from '../../../internal/checks.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
+import { assertNotFreed } from '../../../internal/free-buffer.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 
 /** Larger chunks are written in slices. */
@@ -45,6 +46,8 @@ export class SlicingWriter {
       await this.#write(slice);
       if (offset < CHECKED_BYTES) crc = crc32(slice, 0, slice.length, crc);
     }
+    // A chunk that was transferred meanwhile has no length left, which ends the loop early.
+    assertNotFreed('chunk', chunk);
     if (crc === expectedCRC) return chunk.length;
     throw invalidArgument('a chunk larger than 4 MiB changed during its write: await sink.write()');
   }
