@@ -3,6 +3,7 @@ import { TimeSlicer } from '../../../internal/time/time-slicer.ts';
 import { asError, performStep } from '../../errors.ts';
 import type { LateCalls } from '../../late-calls.ts';
 import type { SnapshotBuilder, VerificationLimits } from '../../ports/snapshot-builder.ts';
+import { haveEqualTypedItems } from '../../typed/state-item.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { DigestSink } from './digest-sink.ts';
@@ -111,7 +112,7 @@ export class BuildVerifier {
   /** Runs a build up to the index of `live`, and returns whether it has the same state. */
   async verify(live: LiveEncoding): Promise<boolean> {
     const { index, term, epoch, snapshot: expected } = live;
-    const sink = new DigestSink();
+    const sink = new DigestSink(MAX_ENCODING_BYTES);
     const range = { index, term, base: epoch.base };
     let isSame: boolean;
     try {
@@ -121,7 +122,8 @@ export class BuildVerifier {
       isSame = sink.equals(expected) || (await this.#isSameValue(expected, sink));
     } finally {
       expected.dropIfLarge();
-      sink.dropIfLarge();
+      // A late write must still reach this sink, which therefore outlives the build.
+      sink.chunks.length = 0;
     }
     epoch.signal.throwIfAborted();
     if (isSame) {
@@ -146,9 +148,14 @@ export class BuildVerifier {
     return false;
   }
 
-  /** True if two encodings differ only in how `v8.serialize` represents the same value. */
+  /**
+   * True if two encodings differ only in how `v8.serialize` represents a value, or in which objects
+   * a typed item shares.
+   */
   async #isSameValue(live: DigestSink, built: DigestSink): Promise<boolean> {
-    if (!live.isV8 || !built.isV8) return false;
+    if (!live.isV8 || !built.isV8) {
+      return haveEqualTypedItems(this.#context.dependencies.fsm, live.bytes(), built.bytes());
+    }
     // A small encoding is still to be stored.
     const chunks = live.isLarge ? live.chunks : live.chunks.map((chunk) => chunk.slice());
     const isSame = await performStep('ERR_SNAPSHOT_WORKER', 'failed to compare the build', () =>
