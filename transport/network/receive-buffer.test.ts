@@ -1,5 +1,4 @@
 import { describe, expect, it, vi } from 'vitest';
-import { needs } from '../../dev/fixtures/needs.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 
@@ -106,16 +105,4 @@ describe('ReceiveBuffer reassembly', () => {
     expect(given).toEqual(new Uint8Array(3000).fill(7));
     expect(buffer.takeBytes(5000)).toEqual(new Uint8Array(3000).fill(8));
   });
-});
-
-it.for([true, false])('frees copied chunks only if it owns them: %s', (ownsChunks, context) => {
-  needs(context, 'ArrayBuffer transfer');
-  const buffer = new ReceiveBuffer(ownsChunks);
-  const chunks = [1, 2, 3].map((first) => bytes(20_000, first));
-  const all = Buffer.concat(chunks);
-  for (const chunk of chunks) buffer.push(chunk);
-  const taken = buffer.takeBytes(all.length);
-  for (const first of [4, 5, 6, 7, 8, 9]) buffer.push(bytes(20_000, first));
-  expect(all.equals(taken)).toBe(true);
-  expect(chunks.map(({ length }) => length === 0)).toEqual(chunks.map(() => ownsChunks));
 });

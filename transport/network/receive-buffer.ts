@@ -1,4 +1,3 @@
-import { freeBuffer } from '../../internal/free-buffer.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Scanner } from '../../internal/msgpack/scan.ts';
 
@@ -37,16 +36,15 @@ export class ReceiveBuffer {
   readonly #scanner = new Scanner();
   /** Number of values that the current scan looks for, or 0 if no scan is in progress. */
   #expectedValues = 0;
-  readonly #ownsChunks: boolean;
-
-  /** @param ownsChunks true if nothing else refers to a pushed chunk, so that it can be freed */
-  constructor(ownsChunks = false) {
-    this.#ownsChunks = ownsChunks;
-  }
 
   /** Number of unread bytes. */
   get length(): number {
     return this.#end - this.#start;
+  }
+
+  /** True if the unread bytes came in several chunks, so that {@link takeBytes} returns a copy. */
+  get spansChunks(): boolean {
+    return this.#ownsBuffer;
   }
 
   /** Appends `chunk`, which the caller must not modify afterward. */
@@ -62,7 +60,6 @@ export class ReceiveBuffer {
     if (this.#end + chunk.length > this.#bytes.length) this.#reserve(chunk.length);
     this.#bytes.set(chunk, this.#end);
     this.#end += chunk.length;
-    if (this.#ownsChunks) freeBuffer(chunk);
   }
 
   /** Returns the first unread byte, or `undefined` if the buffer is empty. */
@@ -116,7 +113,6 @@ export class ReceiveBuffer {
     const fits = isReusable && 2 * (this.length + count) <= this.#bytes.length;
     const buffer = fits ? this.#bytes : allocate(this.length + count);
     buffer.set(this.#bytes.subarray(this.#start, this.#end));
-    if (!fits && (this.#ownsBuffer || this.#ownsChunks)) freeBuffer(this.#bytes);
     this.#end = this.length;
     this.#start = 0;
     this.#bytes = buffer;

@@ -65,7 +65,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   readonly #usage: ConnectionUsage;
   /** True if nothing else refers to the chunks that arrive. */
   readonly #ownsChunks: boolean;
-  readonly #buffer: ReceiveBuffer;
+  readonly #buffer = new ReceiveBuffer();
   /** One slot for each request whose reply has not been written yet, oldest first. */
   readonly #slots = new RingBuffer<Slot>();
   #slotBytes = 0;
@@ -89,7 +89,6 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   constructor(stream: StreamConnection, context: ServerContext) {
     this.#stream = stream;
     this.#ownsChunks = isPrivateStream(stream);
-    this.#buffer = new ReceiveBuffer(this.#ownsChunks);
     this.#context = context;
     this.#limits = context.limits;
     this.#intervalStartMs = context.clock.monotonicMs();

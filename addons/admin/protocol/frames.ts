@@ -134,7 +134,7 @@ function decodeContent(bytes: Uint8Array): unknown {
   return new Uint8Array(buffer, byteOffset + BIN32_HEADER_BYTES, size);
 }
 
-/** The buffers of received frames that only the library has seen. */
+/** The buffers of received frames that are copies, so that no stream has seen them. */
 const ownFrames = new WeakSet<ArrayBufferLike>();
 
 /** Frees the received frame that `part` is a view of, unless user code can have seen its memory. */
@@ -146,20 +146,14 @@ export function freeFrameOf(part: Uint8Array): void {
 export class FrameReader {
   readonly #maxBytesOf: (kind: number) => number;
   readonly #screen: FrameScreen | undefined;
-  readonly #buffer: ReceiveBuffer;
-  readonly #ownsChunks: boolean;
+  readonly #buffer = new ReceiveBuffer();
   /** The header of the frame whose body is incomplete. */
   #head: Omit<ReceivedFrame, 'body'> | null = null;
   /** How much of a rejected frame's body has arrived. */
   #discardedBytes = 0;
 
-  /**
-   * @param maxBytesOf returns the frame size limit for a kind
-   * @param ownsChunks true if nothing else refers to a pushed chunk, so that it can be freed
-   */
-  constructor(maxBytesOf: (kind: number) => number, screen?: FrameScreen, ownsChunks = false) {
-    this.#buffer = new ReceiveBuffer(ownsChunks);
-    this.#ownsChunks = ownsChunks;
+  /** @param maxBytesOf returns the frame size limit for a kind */
+  constructor(maxBytesOf: (kind: number) => number, screen?: FrameScreen) {
     this.#maxBytesOf = maxBytesOf;
     this.#screen = screen;
   }
@@ -190,10 +184,10 @@ export class FrameReader {
   }
 
   #takeBody(bodyBytes: number): unknown {
+    const isCopy = this.#buffer.spansChunks;
     const bytes = this.#buffer.takeBytes(bodyBytes);
     if (this.#buffer.length < bodyBytes) this.#copyRest();
-    const isWhole = bodyBytes >= LONG_BYTES && bodyBytes === bytes.buffer.byteLength;
-    if (isWhole && this.#ownsChunks) ownFrames.add(bytes.buffer);
+    if (isCopy && bodyBytes >= LONG_BYTES) ownFrames.add(bytes.buffer);
     return decodeContent(bytes);
   }
 

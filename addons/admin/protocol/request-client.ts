@@ -1,6 +1,5 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
 import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
-import { isPrivateStream } from '../../../internal/ownership.ts';
 import { RaftError, receivedError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
@@ -79,7 +78,7 @@ class OutboundConnection implements StreamHandler {
   ) {
     this.#address = address;
     this.#stream = stream;
-    this.#frames = new FrameReader(() => MAX_RESPONSE_BYTES, undefined, isPrivateStream(stream));
+    this.#frames = new FrameReader(() => MAX_RESPONSE_BYTES);
     this.#clock = clock;
     this.#introductionKind = introductionKind;
     this.#multipart = multipart;

@@ -1,6 +1,5 @@
 import type { Logger } from '../../../internal/log/logger.ts';
 import { rateLimitLogs } from '../../../internal/log/rate-limit.ts';
-import { isPrivateStream } from '../../../internal/ownership.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 import { asError, codeOf } from '../../../raft/internal.ts';
@@ -114,7 +113,6 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     this.#frames = new FrameReader(
       (kind) => options.maxRequestBytes(kind, stream),
       (kind, sizeBytes) => options.screen?.(kind, sizeBytes, stream),
-      isPrivateStream(stream),
     );
     this.#usage = limits.add(this);
     stream.start(this);

@@ -4,6 +4,8 @@ import { expect, it } from 'vitest';
 import { detach, freedBytes } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
 import { markPrivateStream } from '../../../internal/ownership.ts';
+import { assertBytes } from '../../../internal/validators.ts';
+import { encodeFrame, FrameReader, freeFrameOf, LONG_BYTES } from '../protocol/frames.ts';
 import { CHUNK_BYTES, rechunk } from './stream-slot.ts';
 
 async function* streamOf(...chunks: Uint8Array[]): AsyncGenerator<Uint8Array> {
@@ -29,4 +31,18 @@ it('stops freeing chunks once a method of their source is replaced', async (cont
   markPrivateStream(source);
   for await (const _ of rechunk(source)) Object.setPrototypeOf(source, {});
   expect(chunks.map(({ length }) => length)).toEqual([0, CHUNK_BYTES]);
+});
+
+it.for([1, 2])('frees a frame only if it is a copy: its body has %i chunks', (count, context) => {
+  needs(context, 'ArrayBuffer transfer');
+  const frame = encodeFrame({ id: 1, kind: 0, body: new Uint8Array(LONG_BYTES) });
+  const reader = new FrameReader(() => frame.length);
+  reader.push(frame.slice(0, 9));
+  expect([...reader.take()]).toEqual([]);
+  const chunks = count === 1 ? [frame.slice(9)] : [frame.slice(9, 10), frame.slice(10)];
+  for (const chunk of chunks) reader.push(chunk);
+  const body = assertBytes('body', [...reader.take()][0]?.body);
+  freeFrameOf(body);
+  expect(body.length).toBe(count === 1 ? LONG_BYTES : 0);
+  expect(chunks.map(({ length }) => length)).not.toContain(0);
 });

@@ -110,9 +110,9 @@ class Upload implements Stream {
     await this.sink.write(bytes);
     this.size += bytes.length;
     this.crc = crc32(bytes, 0, bytes.length, this.crc);
-    if (mayFree) freeFrameOf(bytes);
-    // The length is zero if the frame was freed.
+    // Even if the frame is freed, the socket's chunks that it was copied from are not.
     fillYoungHeap(bytes.length);
+    if (mayFree) freeFrameOf(bytes);
     return null;
   }
 
