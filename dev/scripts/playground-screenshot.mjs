@@ -9,7 +9,7 @@ const page = new URL('dist/playground.html', root).href;
 const folder = new URL('docs/images/', root);
 
 /** A run in which the leader is partitioned and the majority has elected a new one. */
-const link = '#seed=11&at=1634&steps=500.clients-on_1150.part.n2';
+const link = '#seed=11&at=1634&steps=500.clients-on_1120.part.n2';
 
 const browser = await puppeteer.launch({
   executablePath: process.env.CHROMIUM_PATH ?? '/usr/bin/chromium',
