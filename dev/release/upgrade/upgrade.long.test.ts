@@ -38,10 +38,7 @@ beforeAll(async () => {
   const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !one.startsWith('1.0.0'));
   expect(versions, 'the last release has no tag: fetch the full history and tags').toHaveLength(1);
 });
-afterAll(async () => {
-  await killChildren();
-  await rm(directory, { recursive: true, force: true });
-});
+afterAll(() => rm(directory, { recursive: true, force: true }));
 
 const isJob = (line: string): boolean => line.startsWith('job ');
 
@@ -86,6 +83,7 @@ async function rollAll(
 describe.for(earlierBuilds)('rolling upgrade from $name and rollback, under load', (released) => {
   const data = join(released.root, 'data');
   beforeAll(() => buildRelease(released.name, released.root));
+  afterAll(() => killChildren());
 
   // These run concurrently, because they are mostly idle.
   it.concurrent('applies every acknowledged write exactly once on three Raft nodes', async () => {
