@@ -1,13 +1,12 @@
 /** The bodies of an `APPLY` request and of its response; see `docs/maintainers/formats.md`. */
 
 import type { ApplyOutcome } from '../../index.ts';
-import { RaftError, receivedError } from '../../internal/raft-error.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { allocate } from '../../internal/slab.ts';
-import { assertBytes, assertIndex, assertString, oneOf } from '../../internal/validators.ts';
-import { codeOf } from '../../raft/internal.ts';
-import { ChunkedBytes, MultipartResult, truncateErrorText } from '../admin/protocol/frames.ts';
+import { assertBytes, assertIndex, oneOf } from '../../internal/validators.ts';
+import { ChunkedBytes, MultipartResult } from '../admin/protocol/frames.ts';
 import { WINDOW_LIMITS } from '../forwarding/send-window.ts';
-import { MAX_ENCODED_BYTES } from './responses.ts';
+import { decodeFailure, encodeFailure, MAX_ENCODED_BYTES } from './responses.ts';
 
 /** The most commands in one batch. */
 export const MAX_BATCH_COMMANDS = WINDOW_LIMITS.inFlightCommands;
@@ -88,13 +87,13 @@ export function decodeBatch(body: unknown): { addressee: Field; commands: Field[
   return { addressee: fields.shift() ?? null, commands: fields };
 }
 
-/** Encodes each result as `[index, response]` or `[index, outcome, code, message]`. */
+/** Encodes each result as `[index, response]` or `[index, outcome, ...failure]`. */
 export function encodeResults(results: readonly CommandResult[]): MultipartResult {
   let part: unknown[] = [];
   let partBytes = 0;
   const parts = [part];
   for (const { outcome, index, response, error } of results) {
-    const texts = error && [codeOf(error) || 'ERR_REMOTE', error.message].map(truncateErrorText);
+    const texts = error && encodeFailure(error);
     // A UTF-16 unit takes at most three bytes.
     const textBytes = 3 * (texts?.join('').length ?? 0);
     const sizeBytes = RESULT_OVERHEAD_BYTES + (response?.length ?? 0) + textBytes;
@@ -110,13 +109,13 @@ export function encodeResults(results: readonly CommandResult[]): MultipartResul
 }
 
 function decodeResult(fields: unknown): CommandResult {
-  const [first, second, code, message]: unknown[] = Array.isArray(fields) ? fields : [];
+  const [first, second, ...failure]: unknown[] = Array.isArray(fields) ? fields : [];
   const index = assertIndex('index', first);
-  if (code === undefined) {
+  if (failure.length === 0) {
     const response = second === null ? null : assertBytes('response', second);
     return { outcome: 'applied', index, response, error: null };
   }
-  const error = receivedError(assertString('code', code), assertString('message', message));
+  const error = decodeFailure(failure);
   return { outcome: readOutcome('outcome', second), index, response: null, error };
 }
 

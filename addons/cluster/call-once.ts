@@ -13,6 +13,8 @@ import { IDENTIFY, type Identity, META, REQUEST_TIMEOUT_MS } from './requests.ts
 
 /** The timeout of requests that a server answers immediately. */
 const IDENTIFY_TIMEOUT_MS = 2000;
+/** A bad network also closes connections, but rarely this many between probes that succeed. */
+const MAX_GREETINGS = 5;
 const IMMEDIATE_KINDS = [IDENTIFY.kind, META.kind, STATUS.kind];
 
 /** A server that speaks Raft, but not the requests of a cluster. */
@@ -78,7 +80,7 @@ export async function detectingUnsupported<T>(
         client.probe(address, IDENTIFY_TIMEOUT_MS),
       ).catch(() => null);
       if (!isUnknown && probe === null) throw error;
-      if (isUnknown || attempt === 2)
+      if (isUnknown || attempt === MAX_GREETINGS)
         throw new UnsupportedServerError(probe?.id ?? '', address, !isUnknown);
     }
   }

@@ -61,11 +61,12 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
    *
    * @param timeout default: 10,000
    * @returns a future for a MessagePack copy of the FSM's response, even on the leader. A returned
-   *   `Error` keeps its name, message and code, but not its class. Errors, by `outcome()`:
+   *   `Error`, like a failure's `cause`, keeps only its name, message and code. Errors, by `outcome()`:
    * - not applied: `ERR_NOT_APPLIED` (see its `cause`), `ERR_COMMAND_TOO_LARGE`,
    *   `ERR_INVALID_COMMAND`
    * - unknown: `ERR_OUTCOME_UNKNOWN`
-   * - applied: `ERR_NOT_CLONEABLE`, if the response cannot be encoded or exceeds about 2 MiB
+   * - applied: `ERR_NOT_CLONEABLE`, if the response cannot be encoded, exceeds about 2 MiB, or
+   *   would make the leader hold more than 256 MiB of responses for its followers
    */
   apply(command: Uint8Array | null, timeout?: Timeout): ApplyFuture;
 

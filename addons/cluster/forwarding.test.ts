@@ -72,10 +72,12 @@ it('returns the same responses on the leader and on a follower', async () => {
     1n,
     '',
     'é😀',
+    '\ufeffmark',
+    '\ud800',
     [],
     state,
   ];
-  const unsent = [new Map(), 'x'.repeat(3 * MIB), '\ud800', () => {}];
+  const unsent = [new Map(), 'x'.repeat(3 * MIB), () => {}];
   const responses = [...sent, error, ...unsent];
   const sim = new SimulatedCluster();
   const { a, b } = await sim.three({ respond: (command) => responses[Number(command)] });
@@ -85,7 +87,7 @@ it('returns the same responses on the leader and on a follower', async () => {
   };
   const { outcomes, values } = await sim.call(a, on(a));
   expect(await sim.call(b, on(b))).toStrictEqual({ outcomes, values });
-  expect(tally(outcomes)).toEqual({ applied: sent.length + 1, 'applied ERR_NOT_CLONEABLE': 4 });
+  expect(tally(outcomes)).toEqual({ applied: sent.length + 1, 'applied ERR_NOT_CLONEABLE': 3 });
   expect(values[sent.length - 1]).toStrictEqual({ ...state, bytes: utf8('hi') });
   expect(values[sent.length]).toBeInstanceOf(Error);
   expect(values[sent.length]).toMatchObject({
@@ -245,11 +247,11 @@ it('abandons a frozen leader for reads and new writes, but not for those it has'
   const { result: read } = await sim.begin(c, () => c.cluster.readIndex());
   await connect(sim, b);
   await sim.settle(read);
-  await sim.until(() => b.fsm.applied.length === 1500 - 1024);
+  await sim.until(() => b.fsm.applied.length === 1500 - 64);
   expect(elapsedMs()).toBeLessThan(3000);
   // Only the window is in doubt.
   const outcomes = tally(await sim.settle(writes));
-  expect(outcomes).toEqual({ 'unknown ERR_OUTCOME_UNKNOWN': 1024, applied: 1500 - 1024 });
+  expect(outcomes).toEqual({ 'unknown ERR_OUTCOME_UNKNOWN': 64, applied: 1500 - 64 });
   expect(elapsedMs()).toBeGreaterThanOrEqual(10_000);
 });
 

@@ -38,10 +38,13 @@ export class LeaderLink {
   readonly #closed: Deferred<void> = newDeferred();
   #unsupportedUntilMs: number | null = null;
   #meta: Promise<Uint8Array | null> | null = null;
+  /** True once this leader has answered a greeting in this term, over any link. */
+  #isSupported: boolean;
   #batches = 0;
   #idle: Deferred<void> | null = null;
 
-  constructor(local: LocalServer, leader: LeaderInfo) {
+  /** @param previous the link before this one, if any */
+  constructor(local: LocalServer, leader: LeaderInfo, previous: LeaderLink | null) {
     const { raft, dialer, clock } = local;
     this.leader = leader;
     this.#local = local;
@@ -60,6 +63,7 @@ export class LeaderLink {
       multipart: { kind: APPLY.kind, maxParts: MAX_BATCH_COMMANDS },
       noResponseHint: 'The leader may have stopped',
     });
+    this.#isSupported = previous ? previous.#isSupported && previous.#isFor(leader) : false;
     this.greeted = this.#greet();
     this.greeted.catch(() => {});
   }
@@ -75,12 +79,17 @@ export class LeaderLink {
   }
 
   /** True if new calls for this leader may use the link. */
-  serves({ id, address }: LeaderInfo): boolean {
-    const { raft, clock } = this.#local;
+  serves(leader: LeaderInfo): boolean {
+    const { clock } = this.#local;
     if (this.#retired.signal.aborted) return false;
     if (this.#unsupportedUntilMs !== null && clock.monotonicMs() >= this.#unsupportedUntilMs) {
       return false;
     }
+    return this.#isFor(leader);
+  }
+
+  #isFor({ id, address }: LeaderInfo): boolean {
+    const { raft } = this.#local;
     const isSame = id === this.leader.id && address === this.leader.address;
     return isSame && raft.currentTerm() === this.#term && raft.clusterID() === this.#clusterID;
   }
@@ -140,10 +149,14 @@ export class LeaderLink {
 
   async #greet(): Promise<void> {
     const { signal } = this.#retired;
+    const hello = () => this.#call(HELLO);
     try {
       this.maxCommandSize = await this.#untilRetired(
-        detectingUnsupported(this.#local, this.#address, signal, () => this.#call(HELLO)),
+        this.#isSupported
+          ? hello()
+          : detectingUnsupported(this.#local, this.#address, signal, hello),
       );
+      this.#isSupported = true;
     } catch (error) {
       if (error instanceof UnsupportedServerError) {
         this.#unsupportedUntilMs = this.#local.clock.monotonicMs() + UNSUPPORTED_MS;

@@ -51,9 +51,10 @@ export class LeaderRoute {
     assertNotRemoved(this.#local);
     const leader = requireLeader(raft, NO_LEADER);
     if (this.#link?.serves(leader) === true) return this.#link;
+    const previous = this.#link;
     this.#retire();
     assertMember(this.#local);
-    const link = new LeaderLink(this.#local, leader);
+    const link = new LeaderLink(this.#local, leader, previous);
     this.#link = link;
     this.#links.add(link);
     void link.closed.then(() => this.#links.delete(link));

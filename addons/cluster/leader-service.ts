@@ -18,15 +18,23 @@ import {
 } from './requests.ts';
 import { encodeResponse } from './responses.ts';
 
+/** Followers normally stay far below this; see `ResponseWindow`. */
+const MAX_HELD_BYTES = 256 * 1024 * 1024;
+
 function refused(error: Error): CommandResult {
   return { outcome: 'not-applied', index: 0, response: null, error };
 }
 
-function resultOf(future: ApplyFuture, error: Error | null): CommandResult {
+function resultOf(future: ApplyFuture, error: Error | null, roomBytes: number): CommandResult {
   const index = future.index();
   if (error !== null) return { outcome: future.outcome(), index, response: null, error };
   try {
-    return { outcome: 'applied', index, response: encodeResponse(future.response()), error };
+    return {
+      outcome: 'applied',
+      index,
+      response: encodeResponse(future.response(), roomBytes),
+      error,
+    };
   } catch (thrown) {
     return { outcome: 'applied', index, response: null, error: asError(thrown) };
   }
@@ -39,6 +47,8 @@ export class LeaderService {
   readonly #followers = new Set<Promise<void>>();
   #unfinished = 0;
   #pauses = 0;
+  /** The size of the responses that wait for the rest of their batches. */
+  #heldBytes = 0;
 
   constructor(local: LocalServer) {
     this.#local = local;
@@ -123,9 +133,13 @@ export class LeaderService {
     return new Promise((resolve) => {
       commands.forEach((command, position) => {
         this.propose(command && copyEntryData(command), (future, error) => {
-          results[position] = resultOf(future, error);
+          const result = resultOf(future, error, MAX_HELD_BYTES - this.#heldBytes);
+          results[position] = result;
+          this.#heldBytes += result.response?.length ?? 0;
           left -= 1;
-          if (left === 0) resolve(results);
+          if (left > 0) return;
+          for (const { response } of results) this.#heldBytes -= response?.length ?? 0;
+          resolve(results);
         });
       });
     });

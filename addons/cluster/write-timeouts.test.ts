@@ -33,3 +33,19 @@ it('shares a timer, never expires a write early, and leaves no timer behind', ()
   slow.succeed(null);
   expect(timers.size).toBe(0);
 });
+
+it('holds no write that has ended, and so not its response', () => {
+  let fire = () => {};
+  const setTimer = (_: number, callback: () => void) => {
+    fire = callback;
+    return { cancel() {} };
+  };
+  const clock = { ...systemClock, monotonicMs: () => 0, setTimer };
+  const expire = vi.fn();
+  const timeouts = new WriteTimeouts(clock, expire);
+  const writes = [new Write(clock, null), new Write(clock, null), new Write(clock, null)];
+  for (const write of writes) timeouts.watch(write, 10_000);
+  writes[1]?.succeed('large');
+  fire();
+  expect(expire.mock.calls[0]?.[0].map((write: Write) => writes.indexOf(write))).toEqual([0, 2]);
+});

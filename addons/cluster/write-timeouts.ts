@@ -10,8 +10,9 @@ interface Group {
   /** When it stops taking writes. */
   readonly untilMs: number;
   readonly timer: TimerHandle;
-  readonly writes: Write[];
-  readonly leave: () => void;
+  /** A write that has ended leaves a gap, or it would keep its response in memory. */
+  readonly writes: (Write | null)[];
+  readonly leave: (slot: number) => void;
   unfinished: number;
 }
 
@@ -34,7 +35,7 @@ export class WriteTimeouts {
     if (group?.timeoutMs !== timeoutMs || nowMs >= group.untilMs) {
       group = this.#begin(timeoutMs, nowMs);
     }
-    group.writes.push(write);
+    write.slot = group.writes.push(write) - 1;
     group.unfinished += 1;
     write.onEnd = group.leave;
   }
@@ -48,12 +49,16 @@ export class WriteTimeouts {
   #begin(timeoutMs: number, nowMs: number): Group {
     this.release();
     const slackMs = Math.ceil(SLACK * timeoutMs);
-    const writes: Write[] = [];
+    const writes: Group['writes'] = [];
     const timer = this.#clock.setTimer(timeoutMs + slackMs, () => {
       if (this.#open === group) this.#open = null;
-      this.#expire(writes.splice(0), timeoutMs);
+      this.#expire(
+        writes.filter((write) => write !== null),
+        timeoutMs,
+      );
     });
-    const leave = (): void => {
+    const leave = (slot: number): void => {
+      writes[slot] = null;
       group.unfinished -= 1;
       if (group.unfinished > 0) return;
       writes.length = 0;

@@ -6,13 +6,31 @@ import { notApplied, unknownOutcome } from '../forwarding/outcome-errors.ts';
 /** The command itself is at fault, so these errors reach the caller unchanged. */
 export const INVALID_COMMAND_CODES = ['ERR_COMMAND_TOO_LARGE', 'ERR_INVALID_COMMAND'];
 
+/**
+ * Derives one error for all the writes that fail for one cause. Capturing a stack for each would
+ * block the event loop for seconds when a full queue fails. Every caller still gets its own copy.
+ */
+export function oncePerCause(derive: (cause: Error) => Error): (cause: Error) => Error {
+  const derived = new WeakMap<Error, Error>();
+  return (cause) => {
+    const error = derived.get(cause) ?? derive(cause);
+    derived.set(cause, error);
+    return error;
+  };
+}
+
+const asUnknown = oncePerCause(unknownOutcome);
+const asNotApplied = oncePerCause(notApplied);
+
 /** One call of `cluster.apply`. Its error says what became of the command. */
 export class Write extends SettableFuture<unknown> implements ApplyFuture {
   readonly sizeBytes: number;
   /** A copy for further attempts. It is dropped when the call ends. */
   command: Uint8Array | null;
   /** Called once, when the call ends. */
-  onEnd: (() => void) | null = null;
+  onEnd: ((slot: number) => void) | null = null;
+  /** The argument for {@link onEnd}. */
+  slot = 0;
   /** What is known so far. It is 'unknown' while an attempt is on its way. */
   #outcome: ApplyOutcome = 'not-applied';
 
@@ -47,14 +65,14 @@ export class Write extends SettableFuture<unknown> implements ApplyFuture {
   override fail(cause: Error): boolean {
     if (this.isSettled) return false;
     this.#end();
-    if (this.#outcome === 'unknown') return super.fail(unknownOutcome(cause));
+    if (this.#outcome === 'unknown') return super.fail(asUnknown(cause));
     const isClear = this.#outcome === 'applied' || INVALID_COMMAND_CODES.includes(codeOf(cause));
-    return super.fail(isClear ? cause : notApplied(cause));
+    return super.fail(isClear ? cause : asNotApplied(cause));
   }
 
   #end(): void {
     this.command = null;
-    this.onEnd?.();
+    this.onEnd?.(this.slot);
     this.onEnd = null;
   }
 }

@@ -5,7 +5,14 @@ import { copyEntryData } from '../../internal/slab.ts';
 import { captureAsyncContext } from '../../internal/time/async-context.ts';
 import type { TimerHandle } from '../../internal/time/clock.ts';
 import { assertBytes } from '../../internal/validators.ts';
-import { asError, codeOf, commandSizeError, hasCode, parseTimeout } from '../../raft/internal.ts';
+import {
+  abortOnSignal,
+  asError,
+  codeOf,
+  commandSizeError,
+  hasCode,
+  parseTimeout,
+} from '../../raft/internal.ts';
 import { DialError } from '../admin/requests/admin-client.ts';
 import { SendWindow, WINDOW_LIMITS } from '../forwarding/send-window.ts';
 import { type CommandResult, FULL_BATCH_BYTES } from './batch-format.ts';
@@ -13,13 +20,18 @@ import type { LeaderLink } from './leader-link.ts';
 import type { LeaderRoute } from './leader-route.ts';
 import type { LeaderService } from './leader-service.ts';
 import type { LocalServer } from './local-server.ts';
-import { copyResponse, decodeResponse } from './responses.ts';
+import { ResponseWindow } from './response-window.ts';
+import { copyResponse, decodeFailure, decodeResponse, encodeFailure } from './responses.ts';
 import { isFinal, RETRY_INTERVAL_MS } from './retry-policy.ts';
-import { INVALID_COMMAND_CODES, Write } from './write.ts';
+import { INVALID_COMMAND_CODES, oncePerCause, Write } from './write.ts';
 import { WriteTimeouts } from './write-timeouts.ts';
 
 /** Stays below the leader's limit for one connection, so that reads and pings still get through. */
 const MAX_BATCHES = 64;
+const LARGE_RESPONSE_BYTES = 16 * 1024;
+
+/** Returns what a follower would receive. */
+const copyFailure = oncePerCause((error) => decodeFailure(encodeFailure(error)));
 
 /** Where the writes in the window went: over a link, or to this server's own node. */
 interface Destination {
@@ -43,6 +55,7 @@ export class Writer {
   readonly #route: LeaderRoute;
   readonly #service: LeaderService;
   readonly #window: SendWindow<Write>;
+  readonly #responses = new ResponseWindow();
   readonly #timeouts: WriteTimeouts;
   readonly #detached = captureAsyncContext();
   #destination: Destination = { link: null };
@@ -78,16 +91,16 @@ export class Writer {
   apply(command: Uint8Array | null, timeout: Timeout): ApplyFuture {
     if (command !== null) assertBytes('command', command);
     const { timeoutMs, signal } = parseTimeout(timeout);
-    const refusal = this.#refusal(signal);
+    const { maxCommandSize } = this.#local.raft.access;
+    const refusal = commandSizeError(command?.length ?? 0, maxCommandSize) ?? this.#refusal(signal);
     const write = new Write(this.#local.clock, refusal ? null : command && copyEntryData(command));
     if (refusal !== null) {
       write.fail(refusal);
       return write;
     }
     if (timeoutMs > 0) this.#timeouts.watch(write, timeoutMs);
-    if (signal !== undefined) {
-      write.whenSettled(onAbort(signal, () => this.#abandon([write], abortedBy(signal))));
-    }
+    if (signal !== undefined)
+      abortOnSignal(signal, write, (error) => this.#abandon([write], error));
     this.#window.push(write);
     // The node batches its own proposals. A follower collects the writes of this turn.
     if (this.#route.isLocal) this.#flush();
@@ -138,7 +151,8 @@ export class Writer {
       write.learn('unknown');
       this.#service.propose(write.command, (future, error) => {
         this.#release(write, destination);
-        if (error !== null) this.#failed(write, future.outcome(), future.index(), error);
+        if (error !== null)
+          this.#failed(write, future.outcome(), future.index(), copyFailure(error));
         else this.#applied(write, future.index(), copyResponse, future.response());
       });
     }
@@ -161,13 +175,15 @@ export class Writer {
     while (link.batches < MAX_BATCHES) {
       const batch = this.#takeBatch(maxCommandSize);
       if (batch.length === 0) return;
+      this.#responses.sent(this.#window.inFlight);
       void this.#send(link, batch);
     }
   }
 
   #takeBatch(maxCommandSize: number): Write[] {
     const batch: Write[] = [];
-    for (let batchBytes = 0; batchBytes < FULL_BATCH_BYTES; ) {
+    const room = this.#responses.room(this.#window.inFlight);
+    for (let batchBytes = 0; batchBytes < FULL_BATCH_BYTES && batch.length < room; ) {
       const write = this.#window.take();
       if (write === undefined) break;
       // The leader would close the connection, and leave the other writes on it in doubt.
@@ -184,7 +200,7 @@ export class Writer {
     return batch;
   }
 
-  async #send(link: LeaderLink, batch: readonly Write[]): Promise<void> {
+  async #send(link: LeaderLink, batch: Write[]): Promise<void> {
     const destination = this.#destination;
     let results: CommandResult[];
     try {
@@ -195,13 +211,18 @@ export class Writer {
       const error = asError(aborted ? reason : thrown);
       results = batch.map(() => ({ outcome, index: 0, response: null, error }));
     }
-    results.forEach(({ outcome, index, response, error }, position) => {
-      const write = batch[position];
+    batch.reverse();
+    for (const { outcome, index, response, error } of results) {
+      const write = batch.pop();
       if (write === undefined) return;
+      const sizeBytes = response?.length ?? 0;
+      if (outcome === 'applied') this.#responses.received(sizeBytes);
       this.#release(write, destination);
       if (error !== null) this.#failed(write, outcome, index, error);
       else this.#applied(write, index, decodeResponse, response);
-    });
+      // Lets the caller drop a large response before the next one is decoded.
+      if (sizeBytes >= LARGE_RESPONSE_BYTES) await undefined;
+    }
   }
 
   #release(write: Write, destination: Destination): void {
@@ -215,7 +236,7 @@ export class Writer {
     try {
       write.succeed(read(raw));
     } catch (error) {
-      write.fail(asError(error));
+      write.fail(copyFailure(asError(error)));
     }
   }
 

@@ -51,6 +51,11 @@ export class SendWindow<Item extends WindowItem> {
     return this.#waiting.length === 0 && this.#urgent.length === 0;
   }
 
+  /** The number of commands in flight. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
   /** Returns the error for one more command if the queue is full, otherwise `null`. */
   overflowError(): RaftError | null {
     const { waitingCommands, waitingBytes } = this.#limits;
