@@ -3,7 +3,8 @@
  *
  * - {@link makeCluster} runs a cluster in one process. Add {@link newVirtualClock} and a seeded
  *   random source to make it fast and deterministic.
- * - {@link FakeRaft} stands in for a node in unit tests.
+ * - {@link FakeRaft} stands in for a node in unit tests, and {@link FakeClusterMember} for the
+ *   result of `serveCluster`.
  * - {@link checkLinearizable} checks a history of client operations.
  * - Conformance suites, such as {@link logStoreConformance}, verify custom stores, transports and
  *   durable state machines.
@@ -67,6 +68,7 @@ export {
   type TransportPair,
   transportConformance,
 } from './conformance/transport.ts';
+export { FakeClusterMember } from './fake/fake-cluster-member.ts';
 export type { FakeRaftOptions } from './fake/fake-raft.ts';
 export { FakeRaft } from './fake/fake-raft.ts';
 export type { Cluster, ClusterNode } from './kit/cluster.ts';

@@ -9,6 +9,7 @@ import { isError } from '../../internal/type-guards.ts';
 import { assertString } from '../../internal/validators.ts';
 import { codeOf, wrapError } from '../../raft/internal.ts';
 import { MAX_RESPONSE_BYTES, truncateErrorText } from '../admin/protocol/frames.ts';
+import { oncePerCause } from './write.ts';
 
 /** A larger frame would close the connection, and leave the other writes on it in doubt. */
 export const MAX_ENCODED_BYTES = MAX_RESPONSE_BYTES - 4096;
@@ -98,3 +99,6 @@ export function decodeFailure([code, message, ...cause]: readonly unknown[]): Er
   const error = receivedError(assertString('code', code), assertString('message', message));
   return cause.length === 0 ? error : Object.assign(error, { cause: toError(cause) });
 }
+
+/** Returns the failure that a follower would receive. */
+export const copyFailure = oncePerCause((error) => decodeFailure(encodeFailure(error)));

@@ -34,8 +34,9 @@ export class Write extends SettableFuture<unknown> implements ApplyFuture {
   /** What is known so far. It is 'unknown' while an attempt is on its way. */
   #outcome: ApplyOutcome = 'not-applied';
 
-  constructor(clock: Clock, command: Uint8Array | null) {
-    super(clock, 'paced-by-operation');
+  /** @param isImmediate true if it can succeed without I/O, so that a loop would block all else */
+  constructor(clock: Clock, command: Uint8Array | null, isImmediate = false) {
+    super(clock, isImmediate ? 'paced-by-future' : 'paced-by-operation');
     this.command = command;
     this.sizeBytes = command?.length ?? 0;
   }

@@ -21,17 +21,14 @@ import type { LeaderRoute } from './leader-route.ts';
 import type { LeaderService } from './leader-service.ts';
 import type { LocalServer } from './local-server.ts';
 import { ResponseWindow } from './response-window.ts';
-import { copyResponse, decodeFailure, decodeResponse, encodeFailure } from './responses.ts';
+import { copyFailure, copyResponse, decodeResponse } from './responses.ts';
 import { isFinal, RETRY_INTERVAL_MS } from './retry-policy.ts';
-import { INVALID_COMMAND_CODES, oncePerCause, Write } from './write.ts';
+import { INVALID_COMMAND_CODES, Write } from './write.ts';
 import { WriteTimeouts } from './write-timeouts.ts';
 
 /** Stays below the leader's limit for one connection, so that reads and pings still get through. */
 const MAX_BATCHES = 64;
 const LARGE_RESPONSE_BYTES = 16 * 1024;
-
-/** Returns what a follower would receive. */
-const copyFailure = oncePerCause((error) => decodeFailure(encodeFailure(error)));
 
 /** Where the writes in the window went: over a link, or to this server's own node. */
 interface Destination {

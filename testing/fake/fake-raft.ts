@@ -221,6 +221,21 @@ export class FakeRaft implements RaftNode {
     this.#follow(leader);
   }
 
+  /** @internal */
+  get self(): LeaderInfo {
+    return this.#self;
+  }
+
+  /** @internal Lets a follower accept a call, as if it had forwarded it to the leader. */
+  asLeader<T>(call: () => T): T {
+    this.#role.isForwarding = true;
+    try {
+      return call();
+    } finally {
+      this.#role.isForwarding = false;
+    }
+  }
+
   /** Makes this node the leader of the next term. */
   gainLeadership(): void {
     if (this.#role.state === RaftState.Shutdown || this.#role.state === RaftState.Leader) return;
@@ -235,6 +250,11 @@ export class FakeRaft implements RaftNode {
   }
 
   applyLog(log: LogInput, timeout: Timeout = 0): ApplyFuture {
+    return this.applyEntry(log, timeout);
+  }
+
+  /** @internal */
+  applyEntry(log: LogInput, timeout: Timeout = 0): EntryFuture {
     const entry = { type: LogType.LogCommand, ...parseLogInput(log) };
     const { signal } = parseTimeout(timeout);
     const error = commandError(this.#fsm, entry);

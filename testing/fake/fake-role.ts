@@ -25,6 +25,7 @@ export class FakeRole {
   readonly observers = new Observers();
   state: RaftState = RaftState.Follower;
   leader = NO_LEADER;
+  isForwarding = false;
   readonly #raft: RaftNode;
 
   /** @param raft the node to report in observations */
@@ -35,7 +36,7 @@ export class FakeRole {
   /** The error with which the node rejects requests, or null if it is the leader. */
   get requestError(): Error | null {
     if (this.state === RaftState.Shutdown) return ErrRaftShutdown;
-    return this.state === RaftState.Leader ? null : ErrNotLeader;
+    return this.state === RaftState.Leader || this.isForwarding ? null : ErrNotLeader;
   }
 
   /** Returns the reason why the leader `self` cannot transfer leadership to `id`, or null. */
