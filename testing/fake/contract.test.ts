@@ -159,6 +159,16 @@ describe.each(['Raft', 'FakeRaft'])('RaftNode contract: %s', (kind) => {
     expect(await raft.apply(command)).toBe(2);
   });
 
+  it('repeats the configuration after a restore, for an FSM that stores it', async () => {
+    const storeConfiguration = vi.fn();
+    const { raft } = await start({ storeConfiguration });
+    const { meta, reader } = await openSnapshot(raft);
+    await raft.restore({ ...meta, index: 100 }, reader);
+    await raft.barrier();
+    expect(storeConfiguration).toHaveBeenCalledWith(103, raft.getConfiguration().configuration());
+    expect(raft.getConfiguration().index()).toBe(103);
+  });
+
   it.each<[string, object, object, string, RaftState]>([
     ['a wrong size', {}, { size: 999 }, 'ERR_SNAPSHOT_SIZE_MISMATCH', RaftState.Leader],
     ['an unknown version', {}, { version: 9 }, 'ERR_UNSUPPORTED_SNAPSHOT', RaftState.Leader],

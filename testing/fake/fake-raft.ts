@@ -52,6 +52,7 @@ import {
   ErrRaftShutdown,
   ErrUnsupportedProtocol,
 } from '../../raft/errors.ts';
+import { capabilitiesOf } from '../../raft/fsm-capabilities.ts';
 import {
   type ApplyFuture,
   type ConfigurationFuture,
@@ -78,7 +79,7 @@ import {
   checkResponses,
   type FSM,
   isBatchingFSM,
-  isConfigurationStore,
+  receivesConfigurations,
 } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { ClosableReader, OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
@@ -128,7 +129,7 @@ function applyEntry(fsm: FSM, log: Log): unknown {
 
 /** As in Go, a configuration advances the snapshot position only if the FSM receives it. */
 function countsForSnapshot(fsm: FSM, { type }: Log): boolean {
-  return type !== LogType.LogConfiguration || isBatchingFSM(fsm) || isConfigurationStore(fsm);
+  return type !== LogType.LogConfiguration || receivesConfigurations(fsm);
 }
 
 /** Calls `next` with the value, synchronously unless the value is a promise. */
@@ -566,7 +567,10 @@ export class FakeRaft implements RaftNode {
       this.#log.lastIndex = index;
       this.#snapshotIndex = index;
       this.#lastSeen = { index, term: this.#log.term };
-      this.#log.append({ type: LogType.LogNoop }, future, () => {});
+      const repeats =
+        receivesConfigurations(this.#fsm) && !capabilitiesOf(this.#fsm).dropsConfigurations;
+      this.#log.append({ type: LogType.LogNoop }, repeats ? new EntryFuture() : future, () => {});
+      if (repeats) this.#storeConfiguration(this.#configuration, future);
     };
     await new Promise<void>((done) => {
       this.#log.work.run(() =>
@@ -621,14 +625,18 @@ export class FakeRaft implements RaftNode {
       future.rejected(asError(error));
       return;
     }
-    const entry = { type: LogType.LogConfiguration, data: encodeConfiguration(next) };
-    this.#append(entry, future, (log) => andThen(applyEntry(this.#fsm, log), () => {}));
     const previous = this.#configuration;
-    this.#configuration = next;
-    this.#configurationIndex = this.#log.lastIndex;
+    this.#storeConfiguration(next, future);
     this.#role.notifyPeerChanges(previous, next, this.#self.id);
     if (!hasVote(next, this.#self.id)) this.#follow(NO_LEADER);
     if (!inConfiguration(next, this.#self.id)) this.#log.work.run(() => this.#stop(null));
+  }
+
+  #storeConfiguration(next: Configuration, future: EntryFuture<void>): void {
+    const entry = { type: LogType.LogConfiguration, data: encodeConfiguration(next) };
+    this.#append(entry, future, (log) => andThen(applyEntry(this.#fsm, log), () => {}));
+    this.#configuration = next;
+    this.#configurationIndex = this.#log.lastIndex;
   }
 
   #otherVoter(): LeaderInfo | undefined {
