@@ -1,6 +1,6 @@
 /** Validates a value before encoding, rejecting anything that msgpackr would not round-trip. */
 
-import { Placeholder } from './placeholder.ts';
+import { Placeholder, Streamed } from './placeholder.ts';
 import { ObjectNumbers } from './references.ts';
 import { Tag, tagged } from './tagged-values.ts';
 import {
@@ -137,8 +137,11 @@ export class Container {
     this.#depth = parent === null ? 1 : parent.#depth + 1;
   }
 
-  /** Returns a validated copy. Objects become `Map`s, so that msgpackr treats no key specially. */
-  copy(): unknown[] | Map<unknown, unknown> {
+  /**
+   * Returns a validated copy. Objects become `Map`s, so that msgpackr treats no key specially. A
+   * container that is larger than a batch is not copied, but validated while it is written.
+   */
+  copy(): unknown[] | Map<unknown, unknown> | Streamed {
     const value = this.#value;
     return Array.isArray(value) ? this.#elements(value) : this.#properties(value);
   }
@@ -150,52 +153,85 @@ export class Container {
     try {
       return (check.hasReferences ? check.standIn(this.#value) : null) ?? this.copy();
     } catch (thrown) {
-      if (!(thrown instanceof UnsupportedValue)) throw thrown;
-      for (let inner: Container = this; inner.#parent !== null; inner = inner.#parent) {
-        thrown.addSegment(inner.#parent.#value, inner.#key);
-      }
-      throw thrown;
+      throw this.#withPath(thrown);
     }
   }
 
-  #elements(array: readonly unknown[]): unknown[] {
+  /** Adds the segments that the enclosing containers cannot add, because they have returned. */
+  #withPath(thrown: unknown): unknown {
+    if (!(thrown instanceof UnsupportedValue)) return thrown;
+    for (let inner: Container = this; inner.#parent !== null; inner = inner.#parent) {
+      thrown.addSegment(inner.#parent.#value, inner.#key);
+    }
+    return thrown;
+  }
+
+  #elements(array: readonly unknown[]): unknown[] | Streamed {
     const { length } = array;
     this.#count(length);
-    const copy = new Array<unknown>(length);
-    for (let index = 0; index < length; index += 1) {
-      try {
-        const element = array[index];
-        if (element === undefined && !(index in array))
-          throw new UnsupportedValue('a hole in an array');
-        copy[index] = this.#check.checkElement(element, this, index);
-      } catch (thrown) {
-        throw thrown instanceof UnsupportedValue ? thrown.addSegment(array, index) : thrown;
-      }
+    if (length > BATCH_ELEMENTS) {
+      assertNoExtraKeys(array, length, 'an array');
+      return this.#stream('array', length, (index) => this.#element(array, index));
     }
+    const copy = new Array<unknown>(length);
+    for (let index = 0; index < length; index += 1) copy[index] = this.#element(array, index);
     assertNoExtraKeys(array, length, 'an array');
     return copy;
   }
 
-  #properties(object: object): Map<unknown, unknown> {
+  #properties(object: object): Map<unknown, unknown> | Streamed {
     const keys = Object.keys(object);
     assertNoSymbolKeys(object);
     this.#count(2 * keys.length);
     if (keys.length === 0) this.#check.count(EMPTY_OBJECT_COST, 0);
-    const copy = new Map<unknown, unknown>();
-    for (const key of keys) {
-      try {
-        if (key.length > MAX_KEY_LENGTH) {
-          throw new UnsupportedValue(`a key of more than ${MAX_KEY_LENGTH} characters`);
-        }
-        copy.set(
-          this.#check.text(key),
-          this.#check.checkElement(Reflect.get(object, key), this, key),
-        );
-      } catch (thrown) {
-        throw thrown instanceof UnsupportedValue ? thrown.addSegment(object, key) : thrown;
-      }
+    if (2 * keys.length > BATCH_ELEMENTS) {
+      return this.#stream('map', keys.length, (index) => {
+        const key = keys[index >>> 1] ?? '';
+        return index % 2 === 0 ? this.#name(key) : this.#property(key);
+      });
     }
+    const copy = new Map<unknown, unknown>();
+    for (const key of keys) copy.set(this.#name(key), this.#property(key));
     return copy;
+  }
+
+  #stream(kind: Streamed['kind'], size: number, partAt: (index: number) => unknown): Streamed {
+    return new Streamed(kind, size, (index) => {
+      this.#check.beginBatch();
+      try {
+        return partAt(index);
+      } catch (thrown) {
+        throw this.#withPath(thrown);
+      }
+    });
+  }
+
+  #element(array: readonly unknown[], index: number): unknown {
+    try {
+      const element = array[index];
+      if (element === undefined && !(index in array))
+        throw new UnsupportedValue('a hole in an array');
+      return this.#check.checkElement(element, this, index);
+    } catch (thrown) {
+      throw thrown instanceof UnsupportedValue ? thrown.addSegment(array, index) : thrown;
+    }
+  }
+
+  #name(key: string): unknown {
+    try {
+      if (key.length <= MAX_KEY_LENGTH) return this.#check.text(key);
+      throw new UnsupportedValue(`a key of more than ${MAX_KEY_LENGTH} characters`);
+    } catch (thrown) {
+      throw thrown instanceof UnsupportedValue ? thrown.addSegment(this.#value, key) : thrown;
+    }
+  }
+
+  #property(key: string): unknown {
+    try {
+      return this.#check.checkElement(Reflect.get(this.#value, key), this, key);
+    } catch (thrown) {
+      throw thrown instanceof UnsupportedValue ? thrown.addSegment(this.#value, key) : thrown;
+    }
   }
 
   #count(elements: number): void {

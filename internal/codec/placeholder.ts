@@ -57,3 +57,34 @@ function packBytes(bytes: Uint8Array, allocate: Allocate): void {
   for (let at = 0; at < width; at += 1) target[position + width - at] = byteLength >>> (8 * at);
   target.set(bytes, position + 1 + width);
 }
+
+/** Stands in for a large array or map, whose parts are produced one at a time as they are written. */
+export class Streamed {
+  readonly kind: 'array' | 'map';
+  /** The number of elements or entries, at least 16. */
+  readonly size: number;
+  /** Returns the next element. A map's keys and values alternate. */
+  readonly partAt: (index: number) => unknown;
+
+  constructor(kind: Streamed['kind'], size: number, partAt: Streamed['partAt']) {
+    this.kind = kind;
+    this.size = size;
+    this.partAt = partAt;
+  }
+}
+
+/** Has the same signature as {@link packPlaceholder}, with msgpackr's own encoder added. */
+export function packStreamed(
+  { kind, size, partAt }: Streamed,
+  allocate: Allocate,
+  pack: (value: unknown) => void,
+): unknown {
+  const isLong = size > 0xffff;
+  const { target, targetView, position } = allocate(isLong ? 5 : 3);
+  target[position] = (kind === 'map' ? 0xde : 0xdc) + Number(isLong);
+  if (isLong) targetView.setUint32(position + 1, size);
+  else targetView.setUint16(position + 1, size);
+  const count = kind === 'map' ? 2 * size : size;
+  for (let index = 0; index < count; index += 1) pack(partAt(index));
+  return undefined;
+}

@@ -100,3 +100,13 @@ it('still copies shared objects in a command, and rejects a reference there', ()
   expect(a).not.toBe(b);
   expect(() => decode(encodeItem([shared, shared]))).toThrow('a key must be a string');
 });
+
+it('numbers the objects of a container that is written without a copy', () => {
+  const [first, last] = [{ a: 1 }, new Date(1)];
+  const large = [first, ...new Array(70_000).fill(0), last, first];
+  const restored = roundTrip([large, last, large] as const);
+  expect(restored[0]).toEqual(large);
+  expect(restored[0].at(-1)).toBe(restored[0][0]);
+  expect(restored[1]).toBe(restored[0].at(-2));
+  expect(restored[2]).toBe(restored[0]);
+});

@@ -1,18 +1,20 @@
 // This sub-path loads no native code, unlike the package's root.
 import { addExtension, Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
 import { Container, ValueValidator } from './check-value.ts';
-import { Placeholder, packPlaceholder } from './placeholder.ts';
+import { Placeholder, packPlaceholder, packStreamed, Streamed } from './placeholder.ts';
 import { assertDecodable } from './read-value.ts';
 import { MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
 
 const INITIAL_BUFFER_BYTES = 8192;
 
 // Extensions are process-wide, but these classes are private, so other users are unaffected.
+// msgpackr requires a type code. These do not fit in a byte, so they cannot collide with another.
+addExtension({ Class: Streamed, type: 0x101, pack: packStreamed as () => Uint8Array });
 addExtension({ Class: Container, write: (container: Container) => container.open() });
-// msgpackr requires a type code. 0x100 does not fit in a byte, so it cannot collide with another.
 addExtension({ Class: Placeholder, type: 0x100, pack: packPlaceholder as () => Uint8Array });
 // msgpackr selects an extension with `instanceof`, and the application may have one for `Object`.
-for (const { prototype } of [Container, Placeholder]) Object.setPrototypeOf(prototype, null);
+for (const { prototype } of [Container, Placeholder, Streamed])
+  Object.setPrototypeOf(prototype, null);
 
 // Disable records to produce plain msgpack that other languages can read.
 const packr = new Packr({ useRecords: false, useToJSON: false });
