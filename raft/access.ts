@@ -8,6 +8,7 @@ import { awaitsCheck } from './core/membership/first-contact.ts';
 import type { StateSource } from './durable/open-state.ts';
 import { ErrRaftShutdown } from './errors.ts';
 import type { EntryFuture } from './future.ts';
+import { type MoveAccess, newMoveAccess } from './move-access.ts';
 import { type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotIdentity, SnapshotMeta } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
@@ -36,6 +37,7 @@ export interface NodeAccess extends StateSource {
   awaitsCheck(id: ServerID): boolean;
   /** True if this server started empty, and no leader has caught it up or readmitted it yet. */
   isNew(): boolean;
+  readonly moves: MoveAccess;
   /** Called when `shutdown()` may transfer the leadership. The transfer waits for its result. */
   beforeHandover: (() => Promise<void> | undefined) | null;
   /** Wraps the node's logger in a filter. */
@@ -70,6 +72,7 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
     wasRemoved: (id) => runner.node.formerMembers.get(id) !== undefined,
     awaitsCheck: (id) => awaitsCheck(runner.node, id),
     isNew: () => runner.published.isNew,
+    moves: newMoveAccess(runner),
     beforeHandover: null,
     filterLog(filter) {
       if (runner.node.logger instanceof ComponentLogger) runner.node.logger.filter(filter);

@@ -114,6 +114,8 @@ export interface ConfigurationChange {
   readonly prevIndex: number;
   /** Skips the leader's checks on the new server and the remaining voters. No Go equivalent. */
   readonly skipsChecks?: boolean;
+  /** Changes only addresses, if the server is still listed at this one. No Go equivalent. */
+  readonly movesFrom?: ServerAddress;
 }
 
 /** Returns the server with this ID, if it is a member. */
@@ -168,9 +170,26 @@ export function checkConfiguration(configuration: Configuration): void {
   if (voters === 0) throw invalid('need at least one voter in configuration', all());
 }
 
+/**
+ * Gives a member a new address. A member that is listed there has left, and gets the vacated address
+ * until it reports its own. That is already right if the two have traded places.
+ */
+export function withAddress(
+  servers: readonly Server[],
+  id: ServerID,
+  address: ServerAddress,
+): Server[] {
+  const vacated = servers.find((server) => server.id === id)?.address ?? address;
+  return servers.map((server) => {
+    if (server.id === id) return { ...server, address };
+    return server.address === address ? { ...server, address: vacated } : server;
+  });
+}
+
 /** Returns a copy of `servers` with the change applied. */
 function changedServers(servers: readonly Server[], change: ConfigurationChange): Server[] {
   const { command, serverID: id, serverAddress: address } = change;
+  if (change.movesFrom !== undefined) return withAddress(servers, id, address);
   const next = servers.map((server) => ({ ...server }));
   const at = next.findIndex((server) => server.id === id);
   const found = next[at];
@@ -212,6 +231,11 @@ export function nextConfiguration(
       'ERR_CONFIGURATION_CHANGED',
       `configuration changed since ${change.prevIndex} (latest is ${currentIndex})`,
     );
+  }
+  const { serverID, movesFrom } = change;
+  if (movesFrom !== undefined && serverOf(current, serverID)?.address !== movesFrom) {
+    const text = `configuration changed: ${serverID} is no longer listed at ${movesFrom}`;
+    throw new RaftError('ERR_CONFIGURATION_CHANGED', text);
   }
   const next = new Configuration(changedServers(current.servers, change));
   const { length } = next.servers;

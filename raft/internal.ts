@@ -23,6 +23,7 @@ export {
 export { COMPETING_PRE_VOTE, STALE_PRE_VOTE } from './core/election/pre-vote.ts';
 export { KNOWN_SERVERS } from './core/membership/known-servers.ts';
 export { majorityOf } from './core/quorum.ts';
+export type { Roll } from './core/replication/peer-addresses.ts';
 export { lineageOf } from './core/validate/cluster-id.ts';
 export { CHECKPOINT_MAGIC, isCheckpoint, readCheckpoint } from './durable/checkpoint-format.ts';
 export { Database, type Databases } from './durable/database.ts';

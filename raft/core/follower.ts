@@ -5,6 +5,8 @@ import type { Effects } from './effect.ts';
 import { isReplaying } from './election/campaign-guard.ts';
 import { campaign } from './election/election.ts';
 import type { Now } from './input.ts';
+import { formerAddress } from './membership/moves.ts';
+import { waitsToBeMoved } from './membership/roster.ts';
 import { hasOtherVoter, type NodeState } from './node-state.ts';
 import { setLeader } from './role.ts';
 import { randomTimeoutMs } from './timers.ts';
@@ -45,7 +47,7 @@ const NOT_A_VOTER_MESSAGE =
  * committed: its log may be the only one that can win (thesis §4.2.2; in Go such a cluster is
  * stuck).
  */
-export function reasonNotToCampaign(node: NodeState): string | null {
+export function reasonNotToCampaign(node: NodeState, now: Now): string | null {
   const { latest, latestIndex, committed, committedIndex } = node.configurations;
   if (latestIndex === 0) return 'no known peers, aborting election';
   if (isReplaying(node)) {
@@ -53,6 +55,12 @@ export function reasonNotToCampaign(node: NodeState): string | null {
   }
   if (node.isDiskStalled && hasOtherVoter(node)) {
     return 'disk operations are stalled, aborting election';
+  }
+  if (waitsToBeMoved(node, now.ms)) {
+    return (
+      `this server advertises ${node.self.address}, but is listed at ${formerAddress(node)}: ` +
+      'aborting election until join() has updated its address'
+    );
   }
   if (hasVote(latest, node.self.id)) return null;
   // A restart may lose the commit index, but the guard still covers a removal that was replayed.
@@ -100,7 +108,7 @@ export function onHeartbeatTimeout(node: NodeState, now: Now, out: Effects): voi
   }
   out.push({ kind: 'observe', data: { kind: 'HeartbeatTimeoutObservation' } });
   setLeader(node, '', '', out);
-  const reason = reasonNotToCampaign(node);
+  const reason = reasonNotToCampaign(node, now);
   if (reason === null || reason === NOT_A_VOTER_MESSAGE) {
     out.recordMetric('raft.transition.heartbeat_timeout', 1);
   }

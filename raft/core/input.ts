@@ -130,6 +130,7 @@ export type MainInput =
   | { readonly kind: 'transferFailed'; readonly transfer: Transfer }
   | { readonly kind: 'commitAdvanced'; readonly leadership: Leadership }
   | { readonly kind: 'appendNoop'; readonly leadership: Leadership }
+  | { readonly kind: 'continueMove'; readonly leadership: Leadership }
   | { readonly kind: 'peerIntact'; readonly peer: Progress }
   | { readonly kind: 'peerChecked'; readonly peer: Progress }
   | { readonly kind: 'resign'; readonly leadership: Leadership }

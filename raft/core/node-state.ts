@@ -62,6 +62,8 @@ export interface Configurations {
   committedIndex: number;
   latest: Configuration;
   latestIndex: number;
+  /** Those of the last two configuration entries that changed a voter's address. */
+  moveIndexes: readonly number[];
 }
 
 /** The state that startup has read from disk. */
@@ -208,7 +210,7 @@ export function setClusterID(node: NodeState, clusterID: ClusterID): void {
 /** An empty configuration: the node waits until it is bootstrapped or added. */
 export function noConfigurations(): Configurations {
   const none = new Configuration();
-  return { committed: none, committedIndex: 0, latest: none, latestIndex: 0 };
+  return { committed: none, committedIndex: 0, latest: none, latestIndex: 0, moveIndexes: [] };
 }
 
 /** Index of the last entry, in the log or the snapshot. Go: `getLastIndex`. */

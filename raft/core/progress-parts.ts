@@ -22,8 +22,6 @@ export class JoinProgress {
    * does not depose the leader until the entry is committed.
    */
   ignoreTermUntilIndex = 0;
-  /** The round at which the server's address last changed. */
-  movedRound = 0;
 }
 
 /** An emptied voter's wait until it counts again. */

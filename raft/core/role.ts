@@ -3,6 +3,8 @@ import { RaftState } from '../state.ts';
 import type { Effects } from './effect.ts';
 import type { Now } from './input.ts';
 import { endLeadership } from './leader.ts';
+import { movesOf } from './membership/moves.ts';
+import { takeRoster } from './membership/roster.ts';
 import { describeNode, type NodeState } from './node-state.ts';
 import { Candidacy } from './state-parts.ts';
 import { randomTimeoutMs } from './timers.ts';
@@ -33,6 +35,7 @@ function setRole(node: NodeState, role: RaftState, now: Now, out: Effects): void
     node.candidateFromTransfer = false;
     out.cancelTimer('election');
   }
+  if (role !== RaftState.Leader) node.addresses.roster = null;
   setLeader(node, '', '', out);
   if (node.role === role) return;
   node.role = role;
@@ -76,7 +79,9 @@ export function becomeCandidate(
   setRole(node, RaftState.Candidate, now, out);
   out.cancelTimer('heartbeat');
   node.candidateFromTransfer = fromTransfer;
-  node.candidacy = new Candidacy(node.configurations.latest, node.config.electionTimeoutMs);
+  takeRoster(node, now.ms);
+  const { latest } = node.configurations;
+  node.candidacy = new Candidacy(latest, node.config.electionTimeoutMs, movesOf(node));
   return node.candidacy;
 }
 

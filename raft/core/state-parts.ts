@@ -7,7 +7,7 @@ import type {
   ServerID,
 } from '../configuration.ts';
 import { JoinProgress, MarkProgress } from './progress-parts.ts';
-import { Tally } from './quorum.ts';
+import { type Moves, Tally } from './quorum.ts';
 import type { Commitment } from './replication/commitment.ts';
 
 /** A saved vote: the candidate and the term. */
@@ -68,8 +68,8 @@ export class Candidacy {
   deadlineMs = Number.POSITIVE_INFINITY;
 
   /** @param latest the latest configuration, which determines the quorum size */
-  constructor(latest: Configuration, electionTimeoutMs: number) {
-    this.tally = new Tally(latest);
+  constructor(latest: Configuration, electionTimeoutMs: number, moves?: Moves) {
+    this.tally = new Tally(latest, moves);
     this.electionTimeoutMs = electionTimeoutMs;
   }
 }
@@ -298,9 +298,11 @@ export interface CatchUp {
   reported: boolean;
 }
 
-/** A voter removal or demotion waiting for replies from the remaining voters. */
+/** A voter's removal, demotion or move, which waits for replies from the other voters. */
 export interface Removal {
   readonly change: ConfigurationChange;
+  /** The configuration after the change. */
+  readonly next: Configuration;
   readonly requestID: RequestID;
   /** Only a reply to a later request proves that a voter is running. */
   readonly round: number;

@@ -36,9 +36,11 @@ import {
   onAppendNoop,
   onCatchUp,
   onChangeConfiguration,
+  onContinueMove,
   onDecideRemoval,
   onStopCatchUp,
 } from './membership/membership.ts';
+import { commitMove, continueMove } from './membership/moves.ts';
 import {
   advanceCatchUp,
   catchUpOf,
@@ -111,6 +113,7 @@ const mainHandlers: { readonly [K in MainInput['kind']]: Handler<K> } = {
   },
   commitAdvanced: onCommitAdvanced,
   appendNoop: onAppendNoop,
+  continueMove: onContinueMove,
   peerIntact: (node, { peer }, _now, out) => listIfIntact(node, peer, out),
   peerChecked: onPeerChecked,
   newerTerm: onNewerTerm,
@@ -189,6 +192,8 @@ function onCommitAdvanced(
     // entry before it exists.
     out.push({ kind: 'post', input: { kind: 'appendNoop', leadership } });
   }
+  commitMove(node, leadership, out);
+  continueMove(node, leadership, out);
   const ended = ownSuffrageChange(node, before);
   if (ended === null) return;
   const shutsDown = ended === 'removed' && node.config.shutdownOnRemove;

@@ -24,7 +24,7 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'old-configuration-commits',
     title: "a leader commits using the previous configuration's quorum",
     file: 'raft/core/membership/membership.ts',
-    find: 'leadership.commitment.setConfiguration(next)',
+    find: 'leadership.commitment.setConfiguration(next, gone ? { ...moves, gone } : moves)',
     replace: 'false',
     search: 'raft',
     test: 'raft/core/membership/membership.test.ts',

@@ -5,6 +5,7 @@ import { reasonNotToCampaign, timeSinceContactMs, yieldsToOtherCandidates } from
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { voteCounts } from '../membership/emptied-voters.ts';
+import { movesOf } from '../membership/moves.ts';
 import type { NodeState } from '../node-state.ts';
 import { setLeader } from '../role.ts';
 import { Candidacy, type DeadLeader } from '../state-parts.ts';
@@ -80,7 +81,7 @@ export const onLeaderRefuses: Handler<'leaderRefuses'> = (node, { term }, now, o
   );
   setLeader(node, '', '', out);
   // Another disconnect during the dial may have restarted the timer.
-  if (reasonNotToCampaign(node) !== null || yieldsToOtherCandidates(node, now)) {
+  if (reasonNotToCampaign(node, now) !== null || yieldsToOtherCandidates(node, now)) {
     return out.cancelTimer('deadLeader');
   }
   const others = votersOf(node.configurations.latest).filter((server) => server.id !== id);
@@ -102,7 +103,7 @@ function isStillDead(node: NodeState, dead: DeadLeader, now: Now): boolean {
 function preVoteAsFollower(node: NodeState, dead: DeadLeader, out: Effects): void {
   const { latest } = node.configurations;
   const { id } = node.self;
-  const candidacy = new Candidacy(latest, node.config.electionTimeoutMs);
+  const candidacy = new Candidacy(latest, node.config.electionTimeoutMs, movesOf(node));
   if (hasVote(latest, id)) candidacy.tally.count(id, true);
   dead.candidacy = candidacy;
   sendPreVotes(node, candidacy, out);

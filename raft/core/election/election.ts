@@ -12,9 +12,11 @@ import type { Handler } from '../handler.ts';
 import type { Now, RPCOutcome, VoteResult } from '../input.ts';
 import { startLeadership } from '../leader.ts';
 import { dropMark, voteCounts } from '../membership/emptied-voters.ts';
+import { movesOf } from '../membership/moves.ts';
+import { waitsToBeMoved } from '../membership/roster.ts';
 import { describeNode, lastEntryOf, type NodeState } from '../node-state.ts';
 import { Tally } from '../quorum.ts';
-import { becomeCandidate, becomeLeader } from '../role.ts';
+import { becomeCandidate, becomeFollower, becomeLeader } from '../role.ts';
 import type { Candidacy } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
 import { randomTimeoutMs } from '../timers.ts';
@@ -61,6 +63,7 @@ export function campaign(
 /** Starts a new election after a timeout, beginning with pre-votes if they are enabled. */
 export function onElectionTimeout(node: NodeState, now: Now, out: Effects): void {
   if (node.role !== RaftState.Candidate) return;
+  if (waitsToBeMoved(node, now.ms)) return becomeFollower(node, now, out);
   node.logger.warn({}, 'Election timeout reached, restarting election');
   campaign(node, now, out);
 }
@@ -197,7 +200,7 @@ function countPreVote(
  */
 function startElection(node: NodeState, candidacy: Candidacy, now: Now, out: Effects): void {
   candidacy.phase = 'vote';
-  candidacy.tally = new Tally(node.configurations.latest);
+  candidacy.tally = new Tally(node.configurations.latest, movesOf(node));
   node.currentTerm += 1;
   const term = node.currentTerm;
   const { id, address } = node.self;

@@ -1,10 +1,11 @@
 import { formatDuration } from '../../../internal/time/duration.ts';
-import { votersOf } from '../../configuration.ts';
+import { type ServerID, votersOf } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
 import type { PeerHandler } from '../handler.ts';
 import type { Now } from '../input.ts';
+import { continueMove } from '../membership/moves.ts';
 import type { NodeState } from '../node-state.ts';
-import { quorumSize } from '../quorum.ts';
+import { isQuorum } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import type { Leadership } from '../state-parts.ts';
 import { heartbeatIntervalMs, MIN_LEASE_CHECK_MS } from '../timers.ts';
@@ -23,6 +24,8 @@ export const onLeaseTimeout: PeerHandler<'leaseTimer'> = (node, timer, out) => {
   const { leadership, nowMs, lateMs } = timer;
   const { removal } = leadership;
   if (removal !== null) out.push({ kind: 'post', input: { kind: 'decideRemoval', removal } });
+  // A restore or a transfer may have kept the leader from appending the entry.
+  continueMove(node, leadership, out);
   const leaseMs = node.config.leaderLeaseTimeoutMs;
   // Stepping down now would let the next leader reuse the index that the restored snapshot skips.
   if (leadership.restore?.isStoring) return out.setTimer('lease', leaseMs);
@@ -32,34 +35,32 @@ export const onLeaseTimeout: PeerHandler<'leaseTimer'> = (node, timer, out) => {
   // A sole voter is its own quorum until it has committed the entry that adds a second one.
   if (node.commitIndex < leadership.commitment.soleVoterIndex)
     return out.setTimer('lease', leaseMs);
-  let contacted = 0;
-  let missedDuringPause = 0;
+  const { latest } = node.configurations;
+  const contacted = new Set([node.self.id]);
+  const missedDuringPause = new Set<ServerID>();
   let longestSilenceMs = 0;
-  for (const { id } of votersOf(node.configurations.latest)) {
-    if (id === node.self.id) {
-      contacted += 1;
-      continue;
-    }
+  for (const { id } of votersOf(latest)) {
     const peer = leadership.peers.get(id);
     if (peer === undefined || peer.mark.readmission !== null) continue;
     const silenceMs = nowMs - peer.lastContactMs;
     out.recordMetric('raft.leader.lastContact', silenceMs);
     if (silenceMs <= leaseMs) {
-      contacted += 1;
+      contacted.add(id);
       longestSilenceMs = Math.max(longestSilenceMs, silenceMs);
     } else if (lateMs >= PAUSE_THRESHOLD_MS && silenceMs - lateMs <= leaseMs) {
-      missedDuringPause += 1;
+      missedDuringPause.add(id);
     } else {
       const fields = { 'server-id': id, time: formatDuration(silenceMs) };
       if (silenceMs <= 3 * leaseMs) node.logger.warn(fields, 'failed to contact');
       else node.logger.debug(fields, 'failed to contact');
     }
   }
-  const quorum = quorumSize(node.configurations.latest);
-  if (contacted >= quorum) {
+  const { moves } = leadership.commitment;
+  if (isQuorum(latest, moves, (id) => contacted.has(id))) {
     out.setTimer('lease', Math.max(leaseMs - longestSilenceMs, MIN_LEASE_CHECK_MS));
-  } else if (contacted + missedDuringPause >= quorum) recheckAfterPause(node, leadership, out);
-  else {
+  } else if (isQuorum(latest, moves, (id) => contacted.has(id) || missedDuringPause.has(id))) {
+    recheckAfterPause(node, leadership, out);
+  } else {
     node.logger.warn({}, 'failed to contact quorum of nodes, stepping down');
     out.recordMetric('raft.transition.leader_lease_timeout', 1);
     resign({ kind: 'resign', leadership }, out);

@@ -16,7 +16,7 @@ import { campaign } from './election.ts';
  */
 function reasonNotToTakeOver(node: NodeState, request: TimeoutNowRequest, now: Now): string | null {
   if (node.role === RaftState.Leader) return 'this server is already the leader';
-  const reason = reasonNotToCampaign(node);
+  const reason = reasonNotToCampaign(node, now);
   if (reason !== null) return reason;
   const sender = senderOf(node.self, request);
   const leader = { id: node.leaderID, address: node.leaderAddress };

@@ -11,6 +11,7 @@ import type { Effects } from '../effect.ts';
 import type { Proposal } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { trackClusterID, truncateClusterID } from '../validate/cluster-id.ts';
+import { readdressedVoters } from './moves.ts';
 
 /** Decodes the configuration in an entry, or returns null for other entry types. */
 export function configurationOf(
@@ -42,6 +43,11 @@ export function trackConfiguration(
   const configuration = configurationOf(node, entry);
   if (configuration === null) return false;
   formerMembers.recordRemovals(configurations.latest, configuration, entry.index);
+  const earlier = configurations.moveIndexes.filter(
+    (index) => index === configurations.latestIndex,
+  );
+  const isMove = readdressedVoters(configurations.latest, configuration).length > 0;
+  configurations.moveIndexes = isMove ? [...earlier, entry.index] : earlier;
   configurations.committed = configurations.latest;
   configurations.committedIndex = configurations.latestIndex;
   configurations.latest = configuration;

@@ -70,10 +70,10 @@ describe('an unchecked nonvoter', () => {
 
   it('does not pass the check of a new address with a reply from the old one', () => {
     const { node, probe } = withUnchecked();
-    change(node, 'd', { command: Command.AddNonvoter, serverAddress: 'new:1' });
-    const late = respondToProbe(node, probe);
+    const moved = change(node, 'd', { command: Command.AddNonvoter, serverAddress: 'new:1' });
+    respondToProbe(node, probe);
     expect(peerOf(node, 'd').join.hold?.until).toBe('checked');
-    respondToProbe(node, singleEffect(late, 'sendHeartbeat'));
+    respondToProbe(node, singleEffect(moved, 'sendHeartbeat'));
     expect(peerOf(node, 'd').join.hold?.until).toBe('recorded');
   });
 

@@ -142,19 +142,18 @@ describe('a configuration change', () => {
   });
 
   // Go: hashicorp/raft#471
-  it('restarts replication in a new epoch when a peer’s address changes', () => {
+  it('starts replication afresh when a peer’s address changes', () => {
     const { log, lines } = recordingLogger();
     const node = stableLeader({ logger: log });
     const b = peerOf(node, 'b');
     const out = change(node, Command.AddVoter, 'b', { serverAddress: 'b:9' });
     expect(kindsOf(out)).toContain('closePipeline');
     expect(effectsOfKind(out, 'sendAppend').at(-1)).toMatchObject({
-      peer: b,
-      epoch: 1,
-      first: 3,
+      peer: peerOf(node, 'b'),
+      first: 4,
       last: 3,
     });
-    expect(b).toMatchObject({ server: { address: 'b:9' }, inFlight: 0 });
+    expect([b.hasEnded, peerOf(node, 'b').server.address]).toEqual([true, 'b:9']);
     expect(lines.at(-1)).toBe('info: updating peer');
   });
 

@@ -1,6 +1,6 @@
 import { assert } from '../../../internal/assert.ts';
 import {
-  type Configuration,
+  Configuration,
   type ConfigurationChange,
   ConfigurationChangeCommand,
   configurationChangeCommandToString,
@@ -8,22 +8,23 @@ import {
   hasVote,
   inConfiguration,
   nextConfiguration,
-  type Server,
+  type ServerID,
+  withAddress,
 } from '../../configuration.ts';
 import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
-import { hasOtherVoter, lastIndexOf, type NodeState } from '../node-state.ts';
+import { hasOtherVoter, type NodeState } from '../node-state.ts';
 import { resolveConfirmedReads } from '../read/verify-leader.ts';
-import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { dispatch } from '../replication/proposal.ts';
-import { drainReplication, replicate, returnToProbe } from '../replication/replication.ts';
-import { type CatchUp, type Leadership, Progress, type RequestID } from '../state-parts.ts';
+import { replicate } from '../replication/replication.ts';
+import type { CatchUp, Leadership, Removal, RequestID } from '../state-parts.ts';
 import { configurationProposal } from './configuration-entries.ts';
 import { listIfIntact } from './emptied-voters.ts';
-import { awaitsCheck, holdUntilAdded, trackChange } from './first-contact.ts';
+import { trackChange } from './first-contact.ts';
+import { isMoveUnfinished, movesOf } from './moves.ts';
 import {
   catchUpOf,
   finishCatchUp,
@@ -34,17 +35,23 @@ import {
   shareCatchUp,
   startCatchUp,
 } from './new-server.ts';
+import { updatePeers } from './peers.ts';
 import { needsQuorumCheck, removalQuorumError, startQuorumCheck } from './removal.ts';
 
 /**
  * Returns true if the next configuration change may start; until then, it waits in a queue. The
  * previous change must be committed, and so must an entry of this term (this fixes a known bug in
  * the thesis's single-server changes). No restore or removal may be in progress, and no nonvoter
- * may be joining, apart from the one in `own`.
+ * may be joining, apart from the one in `own`. A leader with a roster lists its addresses first.
  */
 export function acceptsConfigurationChange(node: NodeState, own?: CatchUp): boolean {
-  const { leadership, configurations } = node;
+  const { leadership, addresses } = node;
   if (leadership === null || leadership.transfer !== null) return true; // it is rejected at once
+  return addresses.roster === null && isSettled(node, leadership, own);
+}
+
+function isSettled(node: NodeState, leadership: Leadership, own?: CatchUp): boolean {
+  const { configurations } = node;
   return (
     configurations.latestIndex === configurations.committedIndex &&
     node.commitIndex >= leadership.commitment.startIndex &&
@@ -75,24 +82,33 @@ export const onChangeConfiguration: Handler<'changeConfiguration'> = (
   const next = configurationAfter(node, change, requestID, out);
   if (next === null) return;
   const running = leadership.catchUps.get(change.serverID);
-  if (mustCatchUp(node, change)) {
-    if (running !== undefined) return shareCatchUp(running, change, requestID, out);
-    const requests = new Map([[requestID, change.prevIndex]]);
-    return startCatchUp(node, leadership, change, requests, now, out);
-  }
   if (running !== undefined) {
+    if (mustCatchUp(node, change)) return shareCatchUp(running, change, requestID, out);
     const command = configurationChangeCommandToString(change.command);
     finishCatchUp(running, serverNotReadyError(running, `superseded by ${command}`), out);
   }
-  if (needsQuorumCheck(node, change)) {
-    const removal = startQuorumCheck(node, leadership, { change, requestID }, now, out);
+  if (needsQuorumCheck(node, change, next)) {
+    const removal = startQuorumCheck(node, leadership, { change, next, requestID }, now, out);
     // The leader may be the only voter that remains.
     onDecideRemoval(node, { kind: 'decideRemoval', removal }, now, out);
-  } else changeConfiguration(node, leadership, change, next, [requestID], now, out);
+  } else startChange(node, leadership, { change, next, requestID }, now, out);
 };
 
+/** Appends a change, or first checks and catches up the server that it names. */
+function startChange(
+  node: NodeState,
+  leadership: Leadership,
+  { change, next, requestID }: Pick<Removal, 'change' | 'next' | 'requestID'>,
+  now: Now,
+  out: Effects,
+): void {
+  if (mustCatchUp(node, change)) {
+    startCatchUp(node, leadership, change, new Map([[requestID, change.prevIndex]]), now, out);
+  } else changeConfiguration(node, leadership, change, next, [requestID], now, out);
+}
+
 /**
- * Removes or demotes a voter once a majority of the remaining voters could commit the change, or
+ * Removes, demotes or moves a voter once a quorum of the other voters could commit the change, or
  * fails after an election timeout. Runs on each voter's first reply, when a voter first accepts an
  * entry of this term, and on each lease check. Go has no equivalent.
  */
@@ -106,7 +122,22 @@ export const onDecideRemoval: Handler<'decideRemoval'> = (node, { removal }, now
   if (quorumError !== null) return out.fail(requestID, quorumError);
   if (leadership.transfer !== null) return out.fail(requestID, ErrLeadershipTransferInProgress);
   const next = configurationAfter(node, change, requestID, out);
-  if (next !== null) changeConfiguration(node, leadership, change, next, [requestID], now, out);
+  if (next !== null) startChange(node, leadership, { change, next, requestID }, now, out);
+};
+
+/** Lists the voters where they elected this leader, or appends the closing entry of a move. */
+export const onContinueMove: Handler<'continueMove'> = (node, { leadership }, now, out) => {
+  if (node.leadership !== leadership || leadership.transfer !== null || isRemoved(node)) return;
+  if (!isMoveUnfinished(node) || !isSettled(node, leadership)) return;
+  const { roster } = node.addresses;
+  node.addresses.roster = null;
+  let { servers } = node.configurations.latest;
+  for (const [id, address] of roster?.addresses ?? []) servers = withAddress(servers, id, address);
+  const next = new Configuration(servers);
+  const message = roster === null ? 'finishing a change of addresses' : 'updating addresses';
+  node.logger.info({ servers: formatServers(servers) }, message);
+  appendConfiguration(node, leadership, next, { gone: roster?.gone }, now, out);
+  resumeReplication(node, leadership, out);
 };
 
 /**
@@ -174,17 +205,10 @@ function changeConfiguration(
     'updating configuration',
   );
   trackChange(node, leadership, change, out);
-  const proposal = configurationProposal(next, node.self, node.config.protocolVersion < 2);
   // As in Go, a sole voter does not wait for the voter that it adds, which may not be serving yet.
   // It cannot remove or demote itself, because a configuration needs a voter.
   const commitsAlone = change.skipsChecks === true && !hasOtherVoter(node);
-  const index = dispatch(node, leadership, [proposal], now, out);
-  if (commitsAlone) leadership.commitment.commitAlone(node.self.id, index);
-  if (requestIDs.length > 0) out.push({ kind: 'bindEntry', requestIDs, index });
-  if (leadership.commitment.setConfiguration(next)) {
-    out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
-  }
-  updatePeers(node, leadership, now, out);
+  appendConfiguration(node, leadership, next, { requestIDs, commitsAlone }, now, out);
   const changed = leadership.peers.get(change.serverID);
   if (changed !== undefined) {
     // Without a catch-up at the same address, the server may have been emptied since its last reply.
@@ -192,6 +216,39 @@ function changeConfiguration(
     // The requests that carry this entry then also list the new voter.
     listIfIntact(node, changed, out);
   }
+  resumeReplication(node, leadership, out);
+}
+
+/** What distinguishes one configuration entry from another. */
+interface AppendOptions {
+  readonly requestIDs?: readonly RequestID[];
+  readonly commitsAlone?: boolean;
+  /** The voters that the entry does not need, although it moves a majority. */
+  readonly gone?: ReadonlySet<ServerID> | undefined;
+}
+
+/** Appends a configuration, which takes effect at once. */
+function appendConfiguration(
+  node: NodeState,
+  leadership: Leadership,
+  next: Configuration,
+  { requestIDs = [], commitsAlone = false, gone }: AppendOptions,
+  now: Now,
+  out: Effects,
+): void {
+  const proposal = configurationProposal(next, node.self, node.config.protocolVersion < 2);
+  const index = dispatch(node, leadership, [proposal], now, out);
+  if (commitsAlone) leadership.commitment.commitAlone(node.self.id, index);
+  if (requestIDs.length > 0) out.push({ kind: 'bindEntry', requestIDs, index });
+  const moves = movesOf(node);
+  if (leadership.commitment.setConfiguration(next, gone ? { ...moves, gone } : moves)) {
+    out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
+  }
+  updatePeers(node, leadership, now, out);
+}
+
+/** Sends a new configuration to the peers, and resolves the reads that its quorum has confirmed. */
+function resumeReplication(node: NodeState, leadership: Leadership, out: Effects): void {
   for (const peer of leadership.peers.values()) replicate(node, peer, out);
   resolveConfirmedReads(node, leadership, out);
 }
@@ -271,62 +328,6 @@ export const onStopCatchUp: Handler<'stopCatchUp'> = (node, { requestID }, _now,
 };
 
 /**
- * Starts and stops replication so that it matches the latest configuration. Go:
- * `startStopReplication`.
- */
-export function updatePeers(node: NodeState, leadership: Leadership, now: Now, out: Effects): void {
-  const { latest } = node.configurations;
-  for (const server of latest.servers) {
-    if (server.id === node.self.id) continue;
-    const known = leadership.peers.get(server.id);
-    if (known === undefined) {
-      node.logger.info({ peer: server.id }, 'added peer, starting replication');
-      const peer =
-        adoptCatchUpPeer(leadership, server) ??
-        new Progress(leadership, server, lastIndexOf(node) + 1, now.ms);
-      if (awaitsCheck(node, server.id)) peer.join.hold = { until: 'checked' };
-      holdUntilAdded(node, peer, out);
-      leadership.peers.set(server.id, peer);
-      out.push({
-        kind: 'observe',
-        data: { kind: 'PeerObservation', removed: false, peer: { ...server } },
-      });
-      sendHeartbeat(node, peer, out);
-      continue;
-    }
-    if (known.server.address !== server.address) {
-      node.logger.info({ peer: server.id }, 'updating peer');
-      returnToProbe(known, out);
-      known.mustSend = true;
-      known.join.movedRound = leadership.round;
-    }
-    known.server = server;
-  }
-  out.recordMetric('raft.peers', latest.servers.length);
-  for (const [id, peer] of leadership.peers) {
-    if (inConfiguration(latest, id)) continue;
-    const lastIndex = node.terms.lastIndex;
-    node.logger.info({ peer: id, 'last-index': lastIndex }, 'removed peer, stopping replication');
-    leadership.peers.delete(id);
-    recordFormerMember(node, peer);
-    const data = { kind: 'PeerObservation', removed: true, peer: { ...peer.server } } as const;
-    out.push({ kind: 'observe', data });
-    drainReplication(node, peer, lastIndex, out);
-  }
-}
-
-/**
- * Records a removed server as a former member, with the highest committed index that it has stored.
- * Only the leader knows that index.
- */
-function recordFormerMember(node: NodeState, peer: Progress): void {
-  const { id, address } = peer.server;
-  const held = peer.matchIndex === 0 ? null : Math.min(peer.matchIndex, node.commitIndex);
-  node.formerMembers.add({ id, address, removedAt: node.configurations.latestIndex, held });
-  if (held !== null && !peer.hasClusterID) peer.leadership.needsNoop = true;
-}
-
-/**
  * Appends the no-op that is due. Like every no-op, it lists the former members. During a restore or
  * after TimeoutNow, no entry may be appended, so the next commit retries.
  */
@@ -338,14 +339,3 @@ export const onAppendNoop: Handler<'appendNoop'> = (node, input, now, out) => {
   const noop = { type: LogType.LogNoop, data: node.formerMembers.encode(), extensions: null };
   dispatch(node, leadership, [noop], now, out);
 };
-
-/** Takes over the replication state used to catch this server up, if any. */
-function adoptCatchUpPeer(leadership: Leadership, server: Server): Progress | undefined {
-  const peer = leadership.catchUps.get(server.id)?.peer;
-  if (peer?.join.phase !== 'catching-up' || peer.server.address !== server.address)
-    return undefined;
-  peer.join.phase = null;
-  peer.server = server;
-  peer.confirmedRound = 0;
-  return peer;
-}

@@ -359,14 +359,14 @@ describe('AddVoter for an existing member', () => {
 
   it('probes a voter’s new address and preserves its suffrage', () => {
     const node = establishedLeader();
-    const b = peerOf(node, 'b');
     const probe = add(node, 'b', { serverAddress: 'b:9' });
     expect(probe.peer.server.address).toBe('b:9');
     const out = runMainLoop(node, respondToProbe(node, probe, { lastLog: 2, term: 2 }));
     expect(effectsOfKind(out, 'sendAppend').filter(({ peer }) => peer === probe.peer)).toEqual([]);
     expect(out.list).toContainEqual({ kind: 'closePipeline', peer: probe.peer });
-    expect(b.server).toEqual({ suffrage: ServerSuffrage.Voter, id: 'b', address: 'b:9' });
-    expect(leadershipOf(node).commitment.matchIndexOf('b')).toBe(2);
+    const { server } = peerOf(node, 'b');
+    expect(server).toEqual({ suffrage: ServerSuffrage.Voter, id: 'b', address: 'b:9' });
+    expect(leadershipOf(node).commitment.matchIndexOf('b')).toBe(0);
   });
 
   it('probes the leader’s own new address without sending an ID', () => {

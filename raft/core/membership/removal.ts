@@ -1,5 +1,6 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import {
+  type Configuration,
   type ConfigurationChange,
   ConfigurationChangeCommand,
   hasVote,
@@ -9,34 +10,44 @@ import {
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
-import { majorityOf } from '../quorum.ts';
+import { isQuorum, majorityOf } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
-import type { Leadership, Removal, RequestID } from '../state-parts.ts';
+import type { Leadership, Removal } from '../state-parts.ts';
+import { movedVoters, movesOf } from './moves.ts';
 
 const { DemoteVoter, RemoveServer } = ConfigurationChangeCommand;
 
 /**
- * Returns true for a change that removes or demotes a voter. It takes effect when appended, so
- * without a live majority of the remaining voters it could be neither committed nor undone.
+ * Returns true for a change that removes, demotes or moves a voter. It takes effect when appended,
+ * so without a live quorum of the other voters it could be neither committed nor undone.
  */
-export function needsQuorumCheck(node: NodeState, change: ConfigurationChange): boolean {
-  const { command, serverID, skipsChecks = false } = change;
-  if (skipsChecks || (command !== RemoveServer && command !== DemoteVoter)) return false;
-  return hasVote(node.configurations.latest, serverID);
+export function needsQuorumCheck(
+  node: NodeState,
+  change: ConfigurationChange,
+  next: Configuration,
+): boolean {
+  const { latest } = node.configurations;
+  if (change.skipsChecks) return false;
+  if (!takesVote(change)) return movedVoters(node, latest, next).length > 0;
+  return hasVote(latest, change.serverID);
+}
+
+function takesVote({ command }: ConfigurationChange): boolean {
+  return command === RemoveServer || command === DemoteVoter;
 }
 
 /** Sends a heartbeat to the remaining voters. As with reads, only replies to new requests count. */
 export function startQuorumCheck(
   node: NodeState,
   leadership: Leadership,
-  { change, requestID }: { change: ConfigurationChange; requestID: RequestID },
+  request: Pick<Removal, 'change' | 'next' | 'requestID'>,
   now: Now,
   out: Effects,
 ): Removal {
   const deadlineMs = now.ms + node.config.electionTimeoutMs;
-  const removal = { change, requestID, round: leadership.round, deadlineMs };
+  const removal = { ...request, round: leadership.round, deadlineMs };
   leadership.removal = removal;
-  for (const id of remainingVoters(node, removal)) {
+  for (const id of remainingVoters(removal)) {
     const peer = leadership.peers.get(id);
     if (peer !== undefined) sendHeartbeat(node, peer, out);
   }
@@ -44,7 +55,7 @@ export function startQuorumCheck(
 }
 
 /**
- * Returns null once a majority of the remaining voters could commit the change, and an error until
+ * Returns null once a quorum of the new configuration could commit the change, and an error until
  * then. A voter counts if it has replied and has accepted an entry of this term. A reply alone is
  * not enough: a voter that diverged in an interrupted restore accepts heartbeats, but no entries.
  *
@@ -56,7 +67,7 @@ export function removalQuorumError(
   leadership: Leadership,
   removal: Removal,
 ): RaftError | null {
-  const remaining = remainingVoters(node, removal);
+  const remaining = remainingVoters(removal);
   const silent: ServerID[] = [];
   const behind: ServerID[] = [];
   for (const id of remaining) {
@@ -65,12 +76,16 @@ export function removalQuorumError(
     if (peer === undefined || peer.confirmedRound <= removal.round) silent.push(id);
     else if (peer.matchIndex < leadership.commitment.startIndex) behind.push(id);
   }
-  const needed = majorityOf(remaining.length);
-  const got = remaining.length - silent.length - behind.length;
-  if (got >= needed) return null;
+  const { change, next } = removal;
+  const agrees = (id: ServerID): boolean => !silent.includes(id) && !behind.includes(id);
+  if (isQuorum(next, movesOf(node, next), agrees)) return null;
+  const got = remaining.filter(agrees).length;
   const sentences = [
-    `cannot remove or demote ${removal.change.serverID}: expected ${needed} of the ` +
-      `${remaining.length} remaining voters to respond and accept entries, got ${got}`,
+    takesVote(change)
+      ? `cannot remove or demote ${change.serverID}: expected ${majorityOf(remaining.length)} of ` +
+        `the ${remaining.length} remaining voters to respond and accept entries, got ${got}`
+      : `cannot move ${change.serverID}: a voter counts at a new address only once the others ` +
+        `have committed it, and only ${got} of those ${remaining.length} respond and accept entries`,
   ];
   if (silent.length > 0) sentences.push(`Start or remove ${silent.join(', ')} first`);
   if (behind.length > 0) {
@@ -82,7 +97,7 @@ export function removalQuorumError(
   return new RaftError('ERR_NO_QUORUM', sentences.join('. '));
 }
 
-function remainingVoters(node: NodeState, { change }: Removal): ServerID[] {
-  const voters = votersOf(node.configurations.latest).map(({ id }) => id);
+function remainingVoters({ change, next }: Removal): ServerID[] {
+  const voters = votersOf(next).map(({ id }) => id);
   return voters.filter((id) => id !== change.serverID);
 }

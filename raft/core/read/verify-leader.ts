@@ -1,4 +1,4 @@
-import { votersOf } from '../../configuration.ts';
+import { type ServerID, votersOf } from '../../configuration.ts';
 import { ErrNotLeader } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
@@ -84,12 +84,14 @@ export function resolveConfirmedReads(node: NodeState, leadership: Leadership, o
 }
 
 /**
- * The newest round that a majority of the voters has confirmed; the leader itself confirms every
+ * The newest round that a quorum has confirmed; the leader itself confirms every
  * round.
  */
 function confirmedByQuorum(node: NodeState, leadership: Leadership): number {
-  const rounds = votersOf(node.configurations.latest).map(({ id }) =>
-    id === node.self.id ? Number.MAX_SAFE_INTEGER : (leadership.peers.get(id)?.confirmedRound ?? 0),
-  );
-  return reachedByQuorum(rounds);
+  const rounds = new Map<ServerID, number>();
+  for (const { id } of votersOf(node.configurations.latest)) {
+    const confirmed = leadership.peers.get(id)?.confirmedRound ?? 0;
+    rounds.set(id, id === node.self.id ? Number.MAX_SAFE_INTEGER : confirmed);
+  }
+  return reachedByQuorum(rounds, leadership.commitment.moves);
 }

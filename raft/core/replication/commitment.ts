@@ -1,5 +1,5 @@
 import { type Configuration, type ServerID, votersOf } from '../../configuration.ts';
-import { reachedByQuorum } from '../quorum.ts';
+import { type Moves, NO_MOVES, reachedByQuorum } from '../quorum.ts';
 
 /**
  * Tracks the commit index for one leadership (§5.3, §5.4.2). An entry of the leader's own term is
@@ -15,10 +15,12 @@ export class Commitment {
    */
   readonly startIndex: number;
   #commitIndex = 0;
+  #moves: Moves;
   /** The entries up to `index` need only the copy on `server`; see {@link commitAlone}. */
   #soleVoter: { readonly server: ServerID; readonly index: number } | null = null;
 
-  constructor(configuration: Configuration, startIndex: number) {
+  constructor(configuration: Configuration, startIndex: number, moves = NO_MOVES) {
+    this.#moves = moves;
     this.startIndex = startIndex;
     for (const { id } of votersOf(configuration)) this.#matchIndexes.set(id, 0);
   }
@@ -26,6 +28,17 @@ export class Commitment {
   /** The highest index known to be committed, or 0 until this leader has committed an entry. */
   get commitIndex(): number {
     return this.#commitIndex;
+  }
+
+  /** How this leadership counts its voters, for reads and the lease too. */
+  get moves(): Moves {
+    return this.#moves;
+  }
+
+  /** Changes how the voters count. Returns true if the commit index advanced. */
+  setMoves(moves: Moves): boolean {
+    this.#moves = moves;
+    return this.#recalculate();
   }
 
   /** Records a voter's match index. Returns true if the commit index advanced. */
@@ -36,7 +49,7 @@ export class Commitment {
     return index > this.#commitIndex && this.#recalculate();
   }
 
-  /** Resets the match index of a voter that lost data. The commit index does not decrease. */
+  /** Resets the match index of a voter that lost data or moved. The commit index does not decrease. */
   resetMatchIndex(server: ServerID): void {
     if (this.#matchIndexes.has(server)) this.#matchIndexes.set(server, 0);
   }
@@ -45,13 +58,13 @@ export class Commitment {
    * Updates the voter set: remaining voters keep their match index and new ones start at 0. Returns
    * true if the commit index advanced.
    */
-  setConfiguration(configuration: Configuration): boolean {
+  setConfiguration(configuration: Configuration, moves = NO_MOVES): boolean {
     const before = new Map(this.#matchIndexes);
     this.#matchIndexes.clear();
     for (const { id } of votersOf(configuration)) {
       this.#matchIndexes.set(id, before.get(id) ?? 0);
     }
-    return this.#recalculate();
+    return this.setMoves(moves);
   }
 
   /**
@@ -79,7 +92,7 @@ export class Commitment {
 
   #recalculate(): boolean {
     const majority = Math.max(
-      reachedByQuorum([...this.#matchIndexes.values()]),
+      reachedByQuorum(this.#matchIndexes, this.#moves),
       this.#reachedBySoleVoter(),
     );
     if (majority <= this.#commitIndex || majority < this.startIndex) return false;

@@ -11,17 +11,41 @@ interface AddressState {
   usesFound: boolean;
 }
 
+/** The result of a roll call; see `membership/roster.ts`. */
+export interface Roll {
+  /** The servers that responded with this cluster's data, and whether each has the mark. */
+  readonly found: readonly (PeerName & { readonly isNew: boolean })[];
+  /** The voters that an operator has named as gone. */
+  readonly gone: readonly ServerID[];
+}
+
+/** Where a candidate, and then the leader, dials the voters. */
+export interface Roster {
+  readonly addresses: ReadonlyMap<ServerID, ServerAddress>;
+  /** The other voters, which an operator has named as gone. */
+  readonly gone: ReadonlySet<ServerID>;
+}
+
 /**
  * Tracks members whose addresses were reassigned, as happens with containers. The configured
  * address may now belong to another member. Messages carry the sender's ID, so the node records
  * where each member was seen and tries that address when the configured one fails. The cluster can
  * then elect a leader, and `addVoter` can correct the configuration.
+ *
+ * That could count a copy of a member, so a node that guards moves relies on a roster instead.
  */
 export class PeerAddresses {
   readonly #known = new Map<ServerID, AddressState>();
+  /** True if a voter counts only at its listed address; see `membership/moves.ts`. */
+  guardsMoves = false;
+  /** The roll call that the next candidacy takes, unless it has expired. */
+  offer: { readonly roll: Roll; readonly untilMs: number } | null = null;
+  /** Set for one candidacy and, if that wins, until the leader has listed these addresses. */
+  roster: Roster | null = null;
 
   /** Returns the address to use for the next request to a server. */
   of({ id, address }: PeerName): ServerAddress {
+    if (this.guardsMoves) return this.roster?.addresses.get(id) ?? address;
     if (this.#known.size === 0) return address;
     const known = this.#known.get(id);
     if (known === undefined || !known.usesFound || known.configured !== address) return address;
@@ -45,6 +69,7 @@ export class PeerAddresses {
   /** Reverts to the configured addresses after a configuration change. */
   clear(): void {
     this.#known.clear();
+    this.offer = null;
   }
 
   #remember({ id, address }: PeerName, found: ServerAddress | null): AddressState {

@@ -65,7 +65,10 @@ type Event = typeof event extends fc.Arbitrary<infer T> ? T : never;
  */
 class ReplicationModel {
   readonly node: NodeState;
-  readonly peer: Progress;
+  /** A move replaces it. */
+  get peer(): Progress {
+    return peerOf(this.node, 'b');
+  }
   /** The terms of all entries the leader ever had: index i is at position i - 1. */
   readonly history = [1, 1, 2, 3, 3];
   /** The terms of the follower's entries. */
@@ -79,7 +82,6 @@ class ReplicationModel {
     this.log = [...log];
     this.node = newNode({ log: this.history });
     const { out } = elect(this.node);
-    this.peer = peerOf(this.node, 'b');
     this.#perform(out);
   }
 

@@ -1,0 +1,102 @@
+/**
+ * Decides which voters are moving (invariant 42: a moving voter counts only if every voter agrees).
+ *
+ * A server at a new address may be a copy of one that still runs at the old address. A voter is
+ * therefore *moving* from when it is dialed at an unlisted address until the entry that lists that
+ * address is known to be committed. A restart can lose that knowledge, so the leader then appends a
+ * *closing entry*, which repeats the configuration.
+ */
+import {
+  type Configuration,
+  hasVote,
+  type ServerAddress,
+  type ServerID,
+  serverOf,
+  votersOf,
+} from '../../configuration.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState, Self } from '../node-state.ts';
+import { type Moves, NO_MOVES } from '../quorum.ts';
+import type { Leadership } from '../state-parts.ts';
+
+/** An address provider decides where an ID is, whichever address is listed. */
+export function isSamePlace(
+  self: Self,
+  id: ServerID,
+  one: ServerAddress,
+  other: ServerAddress,
+): boolean {
+  const dialed = (address: ServerAddress) => self.decodePeer(self.encodePeer(id, address));
+  return one === other || dialed(one) === dialed(other);
+}
+
+/** Returns the voters of both configurations whose address differs. */
+export function readdressedVoters(before: Configuration, after: Configuration) {
+  return votersOf(after).flatMap(({ id, address: to }) => {
+    const from = serverOf(before, id)?.address;
+    return from !== undefined && from !== to && hasVote(before, id) ? { id, from, to } : [];
+  });
+}
+
+/** Returns the voters that a change from `before` to `after` moves. */
+export function movedVoters(
+  { self, addresses }: NodeState,
+  before: Configuration,
+  after: Configuration,
+): ServerID[] {
+  if (!addresses.guardsMoves) return [];
+  return readdressedVoters(before, after)
+    .filter(({ id, from, to }) => !isSamePlace(self, id, from, to))
+    .map(({ id }) => id);
+}
+
+/** Returns the address at which this server is listed, if it is somewhere else. Otherwise null. */
+export function formerAddress({
+  self,
+  addresses,
+  configurations,
+}: NodeState): ServerAddress | null {
+  if (!addresses.guardsMoves) return null;
+  // A voter may campaign until its removal is committed.
+  const listed =
+    serverOf(configurations.latest, self.id) ?? serverOf(configurations.committed, self.id);
+  if (listed === undefined || isSamePlace(self, self.id, listed.address, self.address)) return null;
+  return listed.address;
+}
+
+/** Returns how the voters count now or, with `next`, once that configuration is appended. */
+export function movesOf(node: NodeState, next?: Configuration): Moves {
+  const { self, addresses, configurations } = node;
+  const { committed, latest } = configurations;
+  const { roster } = addresses;
+  if (roster !== null) {
+    return { moving: new Set(votersOf(latest).map(({ id }) => id)), gone: roster.gone };
+  }
+  const moving = new Set(
+    next ? movedVoters(node, latest, next) : movedVoters(node, committed, latest),
+  );
+  if (formerAddress(node) !== null) moving.add(self.id);
+  return moving.size === 0 ? NO_MOVES : { moving, gone: NO_MOVES.gone };
+}
+
+/** True if a leader has yet to list the addresses of its roster, or to append a closing entry. */
+export function isMoveUnfinished({ addresses, configurations }: NodeState): boolean {
+  const { moveIndexes, latestIndex } = configurations;
+  return addresses.roster !== null || (addresses.guardsMoves && moveIndexes.includes(latestIndex));
+}
+
+/** Asks the main loop for the next entry of a move, if one is due. */
+export function continueMove(node: NodeState, leadership: Leadership, out: Effects): void {
+  if (!isMoveUnfinished(node)) return;
+  out.push({ kind: 'post', input: { kind: 'continueMove', leadership } });
+}
+
+/** Counts the moved voters normally once their entry is committed. */
+export function commitMove(node: NodeState, leadership: Leadership, out: Effects): void {
+  const { commitment } = leadership;
+  const { committedIndex, latestIndex } = node.configurations;
+  if (commitment.moves === NO_MOVES || committedIndex !== latestIndex) return;
+  if (commitment.setMoves(movesOf(node))) {
+    out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Lets a cluster elect a leader although no majority is at its listed addresses. A *roll call* finds
+ * the servers. If it covers every voter, its result is the *roster* for one candidacy.
+ *
+ * A roll call only finds addresses. Safety comes from `moves.ts`, where a roster makes every voter a
+ * moving one, so wrong addresses can fail an election, but cannot win one.
+ */
+import { type ServerAddress, type ServerID, votersOf } from '../../configuration.ts';
+import { hasOtherVoter, type NodeState } from '../node-state.ts';
+import { majorityOf } from '../quorum.ts';
+import type { Roll, Roster } from '../replication/peer-addresses.ts';
+import { formerAddress, isSamePlace, movedVoters } from './moves.ts';
+
+/** Longer than the wait for the next candidacy. An operator's word must not outlast its command. */
+const OFFER_TIMEOUTS = 2;
+
+/** What a roll call means under this server's configuration. */
+export interface RollVerdict {
+  /** True if a voter has moved, and those that stayed are not a majority. */
+  readonly isNeeded: boolean;
+  /** The voters that were found with their data. */
+  readonly present: ReadonlyMap<ServerID, ServerAddress>;
+  /** The other voters. */
+  readonly missing: readonly ServerID[];
+  /** True if the present voters are a majority, and so have every committed entry. */
+  readonly hasMajority: boolean;
+}
+
+/** Compares a roll call with this server's configuration. */
+export function judgeRoll(node: NodeState, { found }: Roll): RollVerdict {
+  const { self, known, configurations } = node;
+  const voters = votersOf(configurations.latest);
+  const moving = movedVoters(node, configurations.committed, configurations.latest);
+  const present = new Map<ServerID, ServerAddress>();
+  let stayed = 0;
+  for (const { id, address } of voters) {
+    const server = found.find((one) => one.id === id);
+    if (server === undefined || (server.isNew && known.voters.includes(id))) continue;
+    // A roll call that has found this ID elsewhere was about another server.
+    if (id === self.id && server.address !== self.address) continue;
+    present.set(id, server.address);
+    if (!moving.includes(id) && isSamePlace(self, id, address, server.address)) stayed += 1;
+  }
+  const majority = majorityOf(voters.length);
+  return {
+    isNeeded: stayed < present.size && stayed < majority,
+    present,
+    missing: voters.map(({ id }) => id).filter((id) => !present.has(id)),
+    hasMajority: present.size >= majority,
+  };
+}
+
+/** Returns a roster only if it is needed, because it could block an ordinary election. */
+function rosterOf(node: NodeState, roll: Roll): Roster | null {
+  const { isNeeded, present, missing, hasMajority } = judgeRoll(node, roll);
+  const isComplete = missing.every((id) => id !== node.self.id && roll.gone.includes(id));
+  const isDistinct = new Set(present.values()).size === present.size;
+  if (!isNeeded || !isComplete || !hasMajority || !isDistinct) return null;
+  return { addresses: present, gone: new Set(missing) };
+}
+
+/** Keeps a roll call for the next candidacy. One that yields no roster displaces no other. */
+export function offerRoll(node: NodeState, roll: Roll, nowMs: number): void {
+  if (rosterOf(node, roll) === null) return;
+  const { heartbeatTimeoutMs, electionTimeoutMs, electionTimeoutMaxMs } = node.config;
+  const waitMs = electionTimeoutMaxMs ?? 2 * Math.max(heartbeatTimeoutMs, electionTimeoutMs);
+  node.addresses.offer = { roll, untilMs: nowMs + OFFER_TIMEOUTS * waitMs };
+}
+
+function offeredRoster(node: NodeState, nowMs: number): Roster | null {
+  const { offer } = node.addresses;
+  return offer === null || nowMs > offer.untilMs ? null : rosterOf(node, offer.roll);
+}
+
+/** Uses a roll call only once, since the servers may have returned to their listed addresses. */
+export function takeRoster(node: NodeState, nowMs: number): void {
+  node.addresses.roster = offeredRoster(node, nowMs);
+  node.addresses.offer = null;
+}
+
+/** True if this server must not campaign, because its listed peers may belong to its original. */
+export function waitsToBeMoved(node: NodeState, nowMs: number): boolean {
+  return formerAddress(node) !== null && hasOtherVoter(node) && offeredRoster(node, nowMs) === null;
+}
