@@ -1,4 +1,14 @@
-import type { NodeStatus } from '../../index.ts';
+import type { LeaderInfo, NodeStatus, ServerID } from '../../index.ts';
+
+/** What a server on `serveCluster` has found while no majority of the voters is where it is listed. */
+export interface RollCallStatus {
+  /** The members that have responded in the last few seconds, at their current addresses. */
+  readonly found: readonly LeaderInfo[];
+  /** The voters that were not found with their data. */
+  readonly missing: readonly ServerID[];
+  /** True if the other voters are a majority, so that they can continue without a loss. */
+  readonly hasMajority: boolean;
+}
 
 /**
  * A server's status in the admin API, which describes both Raft nodes and replicas. Until a replica's
@@ -13,4 +23,6 @@ export interface AdminStatus extends NodeStatus {
   readonly isBootstrapping: boolean;
   /** What a replica is waiting for to become ready; `null` if it is not waiting. */
   readonly waitingFor: string | null;
+  /** `null` unless voters have moved, and the election needs every voter. */
+  readonly rollCall: RollCallStatus | null;
 }

@@ -45,4 +45,5 @@ export const EMPTY_STATUS: AdminStatus = {
   clusterName: '',
   isBootstrapping: false,
   waitingFor: null,
+  rollCall: null,
 };

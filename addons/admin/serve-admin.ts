@@ -2,6 +2,7 @@ import { Raft } from '../../index.ts';
 import { throwInvalid } from '../../internal/checks.ts';
 import { clockOf, loggerOf } from '../../raft/internal.ts';
 import { canShare, type Protocol } from '../../transport/portable.ts';
+import type { AdminStatus } from './admin-status.ts';
 import { EMPTY_STATUS } from './empty-status.ts';
 import { warnIfExposed } from './exposed-port.ts';
 import { PROTOCOL_HEADER } from './protocol/frames.ts';
@@ -26,6 +27,8 @@ export interface Extension {
   readonly limits: Partial<RequestLimits>;
   /** Returns the handlers. Not called if the transport has already closed. */
   start(target: AdminTarget): Handler[];
+  /** Returns its part of the server's status. */
+  status(): Partial<AdminStatus>;
   /** Called when the transport closes. The port stays open until it resolves. */
   close(): Promise<void>;
 }
@@ -111,7 +114,7 @@ export function serveAdminWith(raft: Raft, more?: Extension): void {
     return logger.warn({}, 'the quorate CLI cannot reach this node: it has no NetworkTransport');
   }
   const node = {
-    status: () => ({ ...EMPTY_STATUS, ...raft.status() }),
+    status: () => ({ ...EMPTY_STATUS, ...raft.status(), ...more?.status() }),
     progress: () => monitor.progress(),
     raft: () => raft,
   };

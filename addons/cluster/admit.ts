@@ -1,25 +1,30 @@
 /** The leader's side of a join. The node's own membership changes check the joiner's data. */
 
-import { type IndexFuture, type Server, ServerSuffrage } from '../../index.ts';
+import {
+  type IndexFuture,
+  type LeaderInfo,
+  type Server,
+  type ServerAddress,
+  ServerSuffrage,
+} from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { cliCommand } from '../../internal/shell-command.ts';
-import { escapeName, QUORATE } from '../../internal/text.ts';
 import { resolvesWithin } from '../../internal/time/wait.ts';
-import { checkNewID, hasCode } from '../../raft/internal.ts';
+import { checkNewID } from '../../raft/internal.ts';
 import { createHandler, type Handler } from '../admin/requests/request.ts';
 import { identify, UnsupportedServerError } from './call-once.ts';
 import { dialAddress, type LocalServer } from './local-server.ts';
+import { askingOnce, copyError, findOriginal, RESET_HINT } from './originals.ts';
 import {
   assertAddressee,
   IDENTIFY,
   type Identity,
   IS_JOINED,
+  identityOf,
   JOIN,
   type JoinRequest,
   LEADER_TIMEOUT_MS,
 } from './requests.ts';
-
-const RESET_HINT = `To join as a new server, stop it and run "${QUORATE} reset DIR"`;
 
 function notReady(text: string): RaftError {
   return new RaftError('ERR_SERVER_NOT_READY', text);
@@ -46,6 +51,10 @@ export function listsJoiner(
 /** Confirms with a quorum that the joiner is a member. */
 export async function isJoined(local: LocalServer, request: JoinRequest): Promise<boolean> {
   const { emptiedVoters } = await confirmedStatus(local, request);
+  const { moves } = local.raft.access;
+  if (request.moveIndex) moves.recall(request.moveIndex);
+  // Until the closing entry, a restart would make the cluster depend on every voter again.
+  if (moves.unfinishedIndex() > 0) throw notReady('the leader is updating addresses');
   if (!listsJoiner(local, request)) return false;
   const { id } = request.joiner;
   // Returning false would make the joiner ask for a change, which needs the admin permission.
@@ -67,39 +76,34 @@ function assertOursOrEmpty({ raft }: LocalServer, { id, clusterID, lastIndex }: 
   throw notReady(`${id} ${problem}`);
 }
 
-/** Throws unless the joiner can be `member` at a new address. It may be a copy instead. */
-async function assertMoved(local: LocalServer, member: Server, joiner: Identity): Promise<void> {
-  const { id, address } = member;
+/** Asks who is at the joiner's address now. A late request may be from a server that has gone. */
+async function findJoiner(local: LocalServer, { id, address }: LeaderInfo): Promise<Identity> {
+  const there = await identify(local, address, local.closing);
+  if (there.id === id) return there;
+  throw notReady(`the server at ${address} is ${there.id}, not ${id}`);
+}
+
+/** Updates a member's address in one entry, unless the joiner is empty or a copy. */
+async function move(local: LocalServer, member: Server, joiner: Identity, address: ServerAddress) {
+  const { id } = member;
+  assertOursOrEmpty(local, joiner);
   if (member.suffrage === ServerSuffrage.Voter && joiner.lastIndex === 0) {
     const text =
-      `${id} is a voter at ${address}, but this server is empty. Check its data directory. If ` +
-      `the voter's data is lost, run "${cliCommand('members remove', local.address, id)}"`;
+      `${id} is a voter at ${member.address}, but this server is empty. Check its data directory. ` +
+      `If the voter's data is lost, run "${cliCommand('members remove', local.address, id)}"`;
     throw new RaftError('ERR_ID_IN_USE', text);
   }
-  const copyError = (original: string): RaftError => {
-    const text = `${id} is still running at ${original}, so this server is a copy`;
-    return new RaftError('ERR_ID_IN_USE', `${text}. ${RESET_HINT}`);
-  };
-  // The leader may be unable to dial itself, or may not be listed at its address yet.
-  if (id === local.id && joiner.address !== local.address) throw copyError(local.address);
-  for (const old of new Set([address, dialAddress(local, member)])) {
-    const there = await identify(local, old, local.closing).catch((error: unknown) => {
-      local.closing.throwIfAborted();
-      // A server that accepts the connection and stays silent may be the member, frozen.
-      if (hasCode(error, 'ERR_TRANSPORT_TIMEOUT')) throw error;
-      return { id: error instanceof UnsupportedServerError ? error.serverID : '', address: old };
-    });
-    // A probe escapes the ID. Both addresses may lead to one process, as an IP address and a name do.
-    const isSameID = escapeName(there.id) === escapeName(id);
-    if (isSameID && there.address !== joiner.address) throw copyError(old);
-  }
+  const original = await findOriginal(local, member, joiner, askingOnce(local, local.closing));
+  if (original !== null) throw copyError(id, original);
+  // That can take seconds, in which the member may have returned to its listed address.
+  await findJoiner(local, { id, address });
+  await local.raft.access.moves.move(member, address, LEADER_TIMEOUT_MS);
 }
 
 /** Throws unless the joiner may remove the member that is listed at its address. */
-function assertMayReplace(local: LocalServer, occupant: Server, isNew: boolean, replace: boolean) {
+function assertMayReplace(local: LocalServer, occupant: Server, replace: boolean) {
   const listed = `${occupant.id} is listed at ${occupant.address}`;
-  // If members trade addresses, all still have their data.
-  if (!isNew || occupant.id === local.id) {
+  if (occupant.id === local.id) {
     throw new RaftError('ERR_ADDRESS_IN_USE', `${listed}, and must move or be removed first`);
   }
   if (replace) return;
@@ -135,31 +139,28 @@ export async function admit(local: LocalServer, request: JoinRequest): Promise<n
   };
   const member = members.find((server) => server.id === id);
   const occupant = members.find((server) => server.address === address);
-  const isVoter = member?.suffrage === ServerSuffrage.Voter;
 
-  // The request may be a late one from a server that has since been replaced, so ask who is there
-  // now. Ask after reading the configuration: if it changes meanwhile, `index` fails our changes.
-  const joiner = await identify(local, address, local.closing);
-  if (joiner.id !== id) throw notReady(`the server at ${address} is ${joiner.id}, not ${id}`);
-  if (member === undefined && joiner.lastIndex > 0 && raft.access.wasRemoved(id)) {
-    throw new RaftError('ERR_REMOVED', `${id} was removed from this cluster. ${RESET_HINT}`);
-  }
-  if (member === undefined) checkNewID(id); // before another member is removed for its sake
-  if (member?.address !== address) {
-    if (member !== undefined || occupant !== undefined) assertOursOrEmpty(local, joiner);
-    if (member !== undefined) await assertMoved(local, member, joiner);
+  // Ask after reading the configuration: if it changes meanwhile, `index` fails our changes.
+  const joiner = await findJoiner(local, request.joiner);
+  if (member === undefined) {
+    if (joiner.lastIndex > 0 && raft.access.wasRemoved(id)) {
+      throw new RaftError('ERR_REMOVED', `${id} was removed from this cluster. ${RESET_HINT}`);
+    }
+    checkNewID(id); // before another member is removed for its sake
     if (occupant !== undefined) {
-      assertMayReplace(local, occupant, member === undefined, request.replace);
+      assertOursOrEmpty(local, joiner);
+      assertMayReplace(local, occupant, request.replace);
       await assertNoGoServer(local, members, address);
       await change(raft.removeServer(occupant.id, index, LEADER_TIMEOUT_MS));
       logger.warn({ removed: occupant.id, joiner: id }, 'removed a member that was replaced');
     }
-    // The joiner may be a copy of a member that is only cut off. Moving the vote in one step would
-    // give each of them a majority. A leader that has moved has already won an election from there.
-    if (isVoter && id !== local.id) await change(raft.demoteVoter(id, index, LEADER_TIMEOUT_MS));
     // Any later leader can resume a member's catch-up. Repeating this step would cancel a promotion.
     await change(raft.addNonvoter(id, address, index, LEADER_TIMEOUT_MS));
-  } else if (isVoter) return null;
+  } else if (member.address !== address) {
+    // A nonvoter's next request promotes it.
+    await move(local, member, joiner, address);
+    return null;
+  } else if (member.suffrage === ServerSuffrage.Voter) return null;
   if (request.nonvoter) return null;
   // The catch-up continues after this request, and the joiner's next one shares it.
   const promotion = raft.addVoter(id, address, index, LEADER_TIMEOUT_MS);
@@ -169,20 +170,8 @@ export async function admit(local: LocalServer, request: JoinRequest): Promise<n
 
 /** Handles {@link IDENTIFY}, {@link IS_JOINED} and {@link JOIN}. */
 export function membershipHandlers(local: LocalServer): Handler[] {
-  const { raft, id, address } = local;
   return [
-    createHandler(IDENTIFY, () => {
-      const leader = raft.leaderWithID();
-      return {
-        id,
-        address,
-        clusterID: raft.clusterID(),
-        term: raft.currentTerm(),
-        lastIndex: raft.lastIndex(),
-        isInitializing: local.initializing > 0,
-        leader: leader.address === '' ? null : leader,
-      };
-    }),
+    createHandler(IDENTIFY, () => identityOf(local)),
     createHandler(IS_JOINED, (request) => isJoined(local, request)),
     createHandler(JOIN, (request) => admit(local, request)),
   ];

@@ -1,35 +1,36 @@
 /** Requests on a connection of their own. */
 
-import type { ServerAddress, ServerID } from '../../index.ts';
+import type { ServerAddress } from '../../index.ts';
 import { onAbort } from '../../internal/abort.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { asError, hasCode } from '../../raft/internal.ts';
-import { AdminClient } from '../admin/requests/admin-client.ts';
+import type { RaftProbeResult } from '../admin/diagnosis/status-responses.ts';
+import { AdminClient, type Dialer } from '../admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../admin/requests/bodies.ts';
 import type { AdminRequest } from '../admin/requests/request.ts';
 import { STATUS } from '../admin/requests/status.ts';
 import type { LocalServer } from './local-server.ts';
-import { IDENTIFY, type Identity, META, REQUEST_TIMEOUT_MS } from './requests.ts';
+import { IDENTIFY, type Identity, META, REQUEST_TIMEOUT_MS, ROSTER } from './requests.ts';
 
 /** The timeout of requests that a server answers immediately. */
 const IDENTIFY_TIMEOUT_MS = 2000;
 /** A bad network also closes connections, but rarely this many between probes that succeed. */
 const MAX_GREETINGS = 5;
-const IMMEDIATE_KINDS = [IDENTIFY.kind, META.kind, STATUS.kind];
+const IMMEDIATE_KINDS = [IDENTIFY.kind, META.kind, ROSTER.kind, STATUS.kind];
 
 /** A server that speaks Raft, but not the requests of a cluster. */
 export class UnsupportedServerError extends RaftError {
-  /** Empty if the server did not tell. */
-  readonly serverID: ServerID;
+  /** Its response to a Raft probe, if any. */
+  readonly probe: RaftProbeResult | null;
   /** False if it has the admin API, and so is not a Go server. */
   readonly mayBeGo: boolean;
 
-  constructor(serverID: ServerID, address: ServerAddress, mayBeGo: boolean) {
-    const who = `${serverID || 'the server'} at ${address}`;
+  constructor(probe: RaftProbeResult | null, address: ServerAddress, mayBeGo: boolean) {
+    const who = `${probe?.id || 'the server'} at ${address}`;
     const problem = `${mayBeGo ? 'is a Go server, or ' : ''}has not called serveCluster()`;
     super('ERR_UNSUPPORTED_PROTOCOL', `${who} ${problem}`);
     this.mayBeGo = mayBeGo;
-    this.serverID = serverID;
+    this.probe = probe;
   }
 }
 
@@ -41,6 +42,15 @@ export function isUnknownRequest(error: unknown): boolean {
   return hasCode(error, 'ERR_MALFORMED_MESSAGE') && message.includes(': unknown request kind ');
 }
 
+/** Limits a dial too. A moved cluster waits for its silent old addresses before it heals. */
+function withShortDials({ requests, ...dialer }: Dialer): Dialer {
+  return {
+    ...dialer,
+    requests: (address, timeoutMs, signal) =>
+      requests(address, Math.min(timeoutMs, IDENTIFY_TIMEOUT_MS), signal),
+  };
+}
+
 /** Runs `use` with a new client, which closes when it returns or `signal` is aborted. */
 async function withClient<T>(
   { dialer, clock, token }: LocalServer,
@@ -48,7 +58,7 @@ async function withClient<T>(
   use: (client: AdminClient) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
-  const client = new AdminClient(dialer, clock, token);
+  const client = new AdminClient(withShortDials(dialer), clock, token);
   const stopListening = onAbort(signal, () => void client.close());
   try {
     return await use(client);
@@ -81,7 +91,7 @@ export async function detectingUnsupported<T>(
       ).catch(() => null);
       if (!isUnknown && probe === null) throw error;
       if (isUnknown || attempt === MAX_GREETINGS)
-        throw new UnsupportedServerError(probe?.id ?? '', address, !isUnknown);
+        throw new UnsupportedServerError(probe, address, !isUnknown);
     }
   }
 }

@@ -139,9 +139,10 @@ it('evicts nobody for a wrong address, or for a member that took it', async () =
   const fails = (server: RunningServer, reason: string) =>
     expect(join(server, seeds, { timeout: 3000, replace: true })).rejects.toThrow(reason);
   await fails(await sim.start('f', { advertise: c.address }), 'is c, not f');
-  c.host.crash('kill');
-  await fails(await sim.restart(d, c.address), 'c is listed at sim:c, and must move');
   expect(a.raft.status().configurationIndex).toBe(index);
+  c.host.crash('kill');
+  await join(await sim.restart(d, c.address), seeds, { replace: true });
+  expect([addressOf(a, 'c'), addressOf(a, 'd')]).toEqual([d.address, c.address]);
 });
 
 it('evicts nobody if a server of another cluster has taken the place of the joiner', async () => {
@@ -179,8 +180,6 @@ it('moves neither a running member to its copy, nor a vote to an empty server', 
   const copy = await sim.copy(c, 'copy');
   const inUse = (text: string) => ({ code: 'ERR_ID_IN_USE', message: expect.stringMatching(text) });
   await expect(join(copy, seeds)).rejects.toMatchObject(inUse('still running'));
-  c.process.pause();
-  await expect(join(copy, seeds, { timeout: 8000 })).rejects.toThrow('no response from sim:c');
   copy.host.crash('kill');
   await sim.run(3000);
   c.host.crash('kill');
@@ -189,7 +188,7 @@ it('moves neither a running member to its copy, nor a vote to an empty server', 
   expect([a.members, addressOf(a, 'c')]).toEqual([['a', 'b', 'c'], c.address]);
 });
 
-it('takes the vote from a moved server until it has caught up', async () => {
+it('moves a voter in one step, and waits until it has caught up', async () => {
   const { sim, join } = setUp();
   const { a, c, seeds } = await sim.three();
   c.host.crash('kill');
@@ -198,9 +197,9 @@ it('takes the vote from a moved server until it has caught up', async () => {
   const moved = await sim.restart(c, 'sim:new');
   const { result } = await sim.begin(moved, () => moved.cluster.join(seeds));
   await sim.until(() => seen.add(`${a.members.at(-1)} ${addressOf(a, 'c')}`).has('c sim:new'));
-  expect([...seen]).toEqual(['c sim:c', 'c* sim:c', 'c* sim:new', 'c sim:new']);
-  expect(moved.raft.lastIndex()).toBeGreaterThan(200);
+  expect([...seen]).toEqual(['c sim:c', 'c sim:new']);
   await sim.settle(result);
+  expect(moved.raft.lastIndex()).toBeGreaterThan(200);
   await join(await sim.restart(moved, 'sim:newer'), seeds);
   expect(addressOf(a, 'c')).toBe('sim:newer');
 });
@@ -213,17 +212,13 @@ it('does not split the cluster for a copy of a member that is only cut off', asy
   sim.cut([copy], [b, c]);
   // A copy that is up to date could win an election on its side, with or without a join.
   await sim.call(a, () => a.apply('newer'));
-  // The partition is complete just before the leader's first change.
-  for (const method of ['demoteVoter', 'addNonvoter'] as const) {
-    const change = a.raft[method].bind(a.raft) as (...args: unknown[]) => never;
-    vi.spyOn(a.raft, method).mockImplementation((...args: unknown[]) => {
-      sim.cut([a], [b]);
-      return change(...args);
-    });
-  }
-  const joined = await sim.call(copy, () =>
+  const { result } = await sim.begin(copy, () =>
     copy.cluster.join([a.address], { timeout: 9000 }).error(),
   );
+  // Any earlier, the quorum check would refuse the move.
+  await sim.until(() => addressOf(a, 'c') === copy.address);
+  sim.cut([a], [b]);
+  const joined = await sim.settle(result);
   const left = await sim.call(a, () => a.apply('left').error());
   const right = await sim.call(b, () => b.apply('right').error());
   expect([joined?.code, left?.code, right]).toEqual(['ERR_TIMEOUT', 'ERR_NOT_APPLIED', null]);
@@ -234,18 +229,6 @@ it('updates the address of the only server', async () => {
   const moved = await sim.restart(await sim.found('a'), 'sim:new');
   await join(moved, []);
   expect(addressOf(moved, 'a')).toBe('sim:new');
-});
-
-it('says how to undo a move that leaves no majority', async () => {
-  const { sim, join } = setUp();
-  const a = await sim.found('a');
-  const b = await sim.joined('b', a);
-  b.host.crash('kill');
-  await sim.call(a, () => a.apply('only on a').error());
-  const moved = await sim.restart(b, 'sim:new');
-  await sim.run(1000);
-  await expect(join(moved, [a.address], { timeout: 1000 })).rejects.toThrow('at sim:b again');
-  await join(await sim.restart(moved, 'sim:b'), [a.address]);
 });
 
 it('identifies the joiner over a new connection', async () => {

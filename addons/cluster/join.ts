@@ -1,14 +1,16 @@
 /** The joining server's side of a join. */
 
-import type { Future, LeaderInfo, ServerAddress, TimeoutOptions } from '../../index.ts';
+import type { Future, TimeoutOptions } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { assertArray, assertBoolean } from '../../internal/validators.ts';
-import { asError, parseTimeout } from '../../raft/internal.ts';
+import { assertBoolean } from '../../internal/validators.ts';
+import { parseTimeout } from '../../raft/internal.ts';
 import { admit, isJoined, listsJoiner } from './admit.ts';
-import { callOnce, identify, UnsupportedServerError } from './call-once.ts';
+import { callOnce, UnsupportedServerError } from './call-once.ts';
+import { findLeader, type Leader, ownLeader } from './find-leader.ts';
 import { keepTrying } from './keep-trying.ts';
-import { dialAddress, isMember, type LocalServer } from './local-server.ts';
+import { dialAddress, type LocalServer } from './local-server.ts';
 import { type Addressee, IS_JOINED, JOIN, type JoinRequest } from './requests.ts';
+import type { RollCall } from './roll-call.ts';
 import { readSeeds, type Seeds } from './seeds.ts';
 
 /** Options for {@link ClusterMember.join}. It has no timeout by default. */
@@ -29,45 +31,7 @@ export interface JoinOptions extends TimeoutOptions {
   readonly replace?: boolean | undefined;
 }
 
-type Wish = Omit<JoinRequest, keyof Addressee>;
-type Leader = LeaderInfo & Addressee;
-
-/** Returns the leader that this server hears from as a member. */
-function ownLeader(local: LocalServer): Leader | null {
-  const leader = local.raft.leaderWithID();
-  if (leader.address === '' || !isMember(local)) return null;
-  const via = { id: local.id, address: local.address };
-  return { ...leader, clusterID: local.raft.clusterID(), via };
-}
-
-async function askSeed(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {
-  const { id, address, clusterID, leader } = await identify(local, seed, signal);
-  if (id === local.id) throw new Error(`${seed} has this server's ID`);
-  if (leader === null) throw new Error(`${seed} knows no leader`);
-  const via = { id, address };
-  if ([clusterID, ''].includes(local.raft.clusterID())) return { ...leader, clusterID, via };
-  throw new Error(`${seed} belongs to another cluster`);
-}
-
-/** The others cannot reach a voter that has moved, so they may never elect a leader. */
-function moveHint({ raft, id, address }: LocalServer): string {
-  const listed = raft.status().members.find((member) => member.id === id);
-  if (listed === undefined || listed.address === address) return '';
-  return `. If the other voters are not a majority, start this server at ${listed.address} again`;
-}
-
-/** Never dials the stored configuration: in a copied directory, it leads to the original cluster. */
-async function askSeeds(local: LocalServer, seeds: ServerAddress[], signal: AbortSignal) {
-  try {
-    return await Promise.any(seeds.map((seed) => askSeed(local, seed, signal)));
-  } catch (thrown) {
-    const errors = assertArray('errors', Object(thrown).errors).map(asError);
-    const isUnsupported = errors.some((error) => error instanceof UnsupportedServerError);
-    const reasons = errors.map(({ message }) => message).join('; ');
-    const text = `found no leader: ${reasons || 'the seeds name no other server'}${moveHint(local)}`;
-    throw new RaftError(isUnsupported ? 'ERR_UNSUPPORTED_PROTOCOL' : 'ERR_NO_LEADER', text);
-  }
-}
+type Wish = Omit<JoinRequest, keyof Addressee | 'moveIndex'>;
 
 /** The leader may not have noticed yet that a voter is empty, and a rollout must not continue. */
 function assertCounts({ raft }: LocalServer): void {
@@ -75,8 +39,22 @@ function assertCounts({ raft }: LocalServer): void {
   throw new RaftError('ERR_SERVER_NOT_READY', 'this server started empty, and is catching up');
 }
 
+/** Until it has the entry with its new address, a server is behind and does not campaign. */
+function assertHasMoveEntry({ raft, id, address }: LocalServer): void {
+  const [listed = address] = raft.access.moves.listedAddresses(id);
+  if (listed === address) return;
+  throw new RaftError('ERR_SERVER_NOT_READY', 'this server has moved, and is catching up');
+}
+
 async function askLeader(local: LocalServer, leader: Leader, wish: Wish, signal: AbortSignal) {
-  const request = { id: leader.id, clusterID: leader.clusterID, via: leader.via, ...wish };
+  const { id, clusterID, via } = leader;
+  const request = {
+    id,
+    clusterID,
+    via,
+    ...wish,
+    moveIndex: local.raft.access.moves.unfinishedIndex(),
+  };
   const address = dialAddress(local, leader);
   // Its own port would ask this server for the admin token.
   const isHere = leader.id === local.id && leader.address === local.address;
@@ -89,13 +67,19 @@ async function askLeader(local: LocalServer, leader: Leader, wish: Wish, signal:
       throw new RaftError('ERR_CONFIGURATION_CHANGED', 'the configuration is not committed yet');
     }
   }
+  assertHasMoveEntry(local);
   if (!local.raft.access.isNew()) return;
   // A voter keeps its vote even if it does not ask for one.
   if (!wish.nonvoter || (await confirm({ ...request, nonvoter: false }))) assertCounts(local);
 }
 
 /** See `ClusterMember.join`. */
-export function join(local: LocalServer, given: Seeds, options: JoinOptions): Future<void> {
+export function join(
+  local: LocalServer,
+  rollCall: RollCall,
+  given: Seeds,
+  options: JoinOptions,
+): Future<void> {
   const seeds = readSeeds(local, given);
   const { timeoutMs, signal } = parseTimeout(options, 'nonvoter', 'replace');
   const wish = {
@@ -109,14 +93,13 @@ export function join(local: LocalServer, given: Seeds, options: JoinOptions): Fu
     waiting: 'waiting to join the cluster',
     finalCodes: ['ERR_REMOVED', 'ERR_ID_IN_USE', 'ERR_INVALID_CONFIGURATION'],
     async attempt(ended) {
-      const known = ownLeader(local);
-      const leader = known ?? (await askSeeds(local, await seeds(), ended));
+      const leader = ownLeader(local) ?? (await findLeader(local, rollCall, seeds, ended));
       try {
         await askLeader(local, leader, wish, ended);
       } catch (error) {
         if (!(error instanceof UnsupportedServerError)) throw error;
         // Otherwise, no member could restart during a migration or a rolling upgrade.
-        if (known !== null && listsJoiner(local, wish)) return assertCounts(local);
+        if (ownLeader(local) !== null && listsJoiner(local, wish)) return assertCounts(local);
         const remedy = 'Add this server on that leader, or transfer the leadership';
         throw new RaftError(error.code, `the leader ${error.message}. ${remedy}`);
       }

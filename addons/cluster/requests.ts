@@ -6,12 +6,13 @@ import {
   assertIndex,
   assertNonEmptyString,
   assertString,
+  listOf,
   objectOf,
   optional,
   orNull,
   type Validator,
 } from '../../internal/validators.ts';
-import { readNothing } from '../admin/requests/bodies.ts';
+import { readNothing, readPrintable } from '../admin/requests/bodies.ts';
 import { type AdminRequest, adminRequest } from '../admin/requests/request.ts';
 import type { LocalServer } from './local-server.ts';
 import { readMeta } from './meta.ts';
@@ -43,12 +44,24 @@ const readIdentity = objectOf({
   lastIndex: assertIndex,
   isInitializing: assertBoolean,
   leader: orNull(objectOf({ id: assertString, address: assertString })),
+  // Older releases omit these.
+  isNew: optional(assertBoolean),
+  configurationIndex: optional(assertIndex),
+  /** Its own address in its latest configuration. */
+  listedAt: optional(assertString),
 });
 const readJoin = objectOf({
   ...addressee,
   joiner: objectOf(server),
   nonvoter: assertBoolean,
   replace: assertBoolean,
+  /** The joiner's latest configuration, if that is a move without a closing entry. */
+  moveIndex: optional(assertIndex),
+});
+const readRoster = objectOf({
+  ...addressee,
+  found: listOf(objectOf({ ...server, isNew: assertBoolean })),
+  gone: listOf(assertNonEmptyString),
 });
 
 /** The server that a request is for. */
@@ -70,8 +83,31 @@ export const IS_JOINED = peerRequest(73, 'confirm membership', readJoin, assertB
 export const JOIN = adminRequest(74, 'join', readJoin, readNothing);
 /** Asks any server who it is, and who leads. */
 export const IDENTIFY = peerRequest(75, 'identify', readNothing, readIdentity);
+/** Tells a member where a roll call has found the others. Returns whom it still waits for, or ''. */
+export const ROSTER = {
+  ...adminRequest(76, 'roster', readRoster, readPrintable),
+  maxBytes: 1024 * 1024,
+};
 /** Asks any server for its own `meta`. */
 export const META = peerRequest(79, 'meta', readAddressee, readMeta);
+
+/** Returns this server's response to {@link IDENTIFY}. */
+export function identityOf({ raft, id, address, initializing }: LocalServer): Identity {
+  const leader = raft.leaderWithID();
+  const { clusterID, term, lastIndex, isNew, members, configurationIndex } = raft.status();
+  return {
+    id,
+    address,
+    clusterID,
+    term,
+    lastIndex,
+    isInitializing: initializing > 0,
+    leader: leader.address === '' ? null : leader,
+    isNew,
+    configurationIndex,
+    listedAt: members.find((member) => member.id === id)?.address,
+  };
+}
 
 /**
  * A member whose snapshot came from Go may never learn the ID that the others have. If only one side

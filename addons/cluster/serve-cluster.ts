@@ -13,6 +13,7 @@ import { membershipHandlers } from './admit.ts';
 import type { ClusterMember, ClusterOptions } from './cluster-member.ts';
 import { Directory } from './directory.ts';
 import { DRAIN_INTERVAL_MS, drain } from './drain.ts';
+import { goneHandler } from './gone-voters.ts';
 import { init, serveInit } from './init.ts';
 import { join } from './join.ts';
 import { LeaderRoute } from './leader-route.ts';
@@ -21,6 +22,7 @@ import { leave } from './leave.ts';
 import type { LocalServer } from './local-server.ts';
 import { encodeMeta } from './meta.ts';
 import { Reader } from './reader.ts';
+import { RollCall } from './roll-call.ts';
 import { whileLeader } from './while-leader.ts';
 import { Writer } from './writer.ts';
 
@@ -114,6 +116,7 @@ export function serveCluster<Meta extends object = Record<string, unknown>>(
   const route = new LeaderRoute(local);
   const directory = new Directory<Meta>(local, route, meta);
   const remoteInit = serveInit(local);
+  const rollCall = new RollCall(local);
   const stopAccepting = () => closing.abort(new errors.ErrRaftShutdown());
   serveAdminWith(raft, {
     limits: { incompleteBytes: INCOMPLETE_BYTES },
@@ -124,8 +127,11 @@ export function serveCluster<Meta extends object = Record<string, unknown>>(
         ...membershipHandlers(local),
         directory.handler,
         remoteInit.handler,
+        rollCall.handler,
+        goneHandler(local, rollCall),
       ];
     },
+    status: () => ({ rollCall: rollCall.status() }),
     async close() {
       stopAccepting();
       // A write could be on its way over any connection that this server closes. So followers close
@@ -142,11 +148,12 @@ export function serveCluster<Meta extends object = Record<string, unknown>>(
     // A former leader cannot report the outcome of the commands that it has not committed.
     return service.isBusy ? drain(local, () => service.isBusy) : undefined;
   };
+  raft.access.moves.guard();
   void raft.stopped.then(stopAccepting);
   return {
     init: (seeds, timeout) => init(local, seeds, readTimeout(timeout)),
     join: (seeds, wish = {}) =>
-      trackJoin(local, remoteInit.track(join(local, seeds, wish), seeds, wish)),
+      trackJoin(local, remoteInit.track(join(local, rollCall, seeds, wish), seeds, wish)),
     apply: (command, timeout) => writer.apply(command, readTimeout(timeout)),
     readIndex: (timeout) => reader.readIndex(readTimeout(timeout)),
     leader: (timeout) => directory.leader(readTimeout(timeout)),

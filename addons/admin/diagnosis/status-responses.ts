@@ -6,6 +6,7 @@ import type { HealthCheck } from './health-check.ts';
 export type RaftProbeResult = Pick<AdminStatus, 'id' | 'term' | 'lastIndex'> & {
   /** Absent for a Go server. */
   readonly isNew?: boolean | undefined;
+  readonly clusterID?: string | undefined;
 };
 
 /** The outcome of a status request. */

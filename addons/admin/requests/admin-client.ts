@@ -155,8 +155,14 @@ function sendProbe(connection: ClientConnection, timeoutMs: number): Promise<Raf
     connection.send(parts, timeoutMs, readAppendEntriesResponse, (response) => {
       if (response.error !== null) return reject(response.error);
       const { term, lastLog: lastIndex } = response.response;
-      const { id, isNew } = response.response.getRPCHeader();
-      resolve({ id: escapeName(utf8ToString(id)), term, lastIndex, ...(isNew && { isNew }) });
+      const { id, isNew, clusterID } = response.response.getRPCHeader();
+      resolve({
+        id: escapeName(utf8ToString(id)),
+        term,
+        lastIndex,
+        ...(isNew && { isNew }),
+        ...(clusterID && { clusterID: escapeName(utf8ToString(clusterID)) }),
+      });
     });
   });
 }

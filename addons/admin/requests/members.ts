@@ -67,7 +67,7 @@ export const CHANGE_MEMBERS = adminRequest(40, 'change members', readChange, rea
 export const TRANSFER = adminRequest(41, 'transfer', readTransfer, readNothing);
 
 /** Throws if a request was meant for another cluster, such as one that used this address before. */
-export function assertClusterID(status: AdminStatus, clusterID: string): void {
+export function assertClusterID(status: Pick<AdminStatus, 'clusterID'>, clusterID: string): void {
   if (status.clusterID === clusterID) return;
   const [own, other] = [status.clusterID, clusterID].map((id) => id || 'unknown');
   const text = `expected a request for cluster ${own}, got one for cluster ${other}`;

@@ -61,6 +61,7 @@ export const readRaftProbeResult: Validator<RaftProbeResult> = objectOf<RaftProb
   term: assertFiniteNumber,
   lastIndex: assertFiniteNumber,
   isNew: optional(assertBoolean),
+  clusterID: optional(readID),
 });
 
 /** A relayed request is received, encoded in a buffer of four times its size, and copied. */

@@ -14,7 +14,7 @@ import {
   orNull,
 } from '../../../internal/validators.ts';
 import type { DiskStall, RejectedPeer } from '../../../raft/internal.ts';
-import type { AdminStatus } from '../admin-status.ts';
+import type { AdminStatus, RollCallStatus } from '../admin-status.ts';
 import { EMPTY_STATUS } from '../empty-status.ts';
 import { readID, readNothing, readPrintable } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, createHandler, type Handler } from './request.ts';
@@ -52,6 +52,12 @@ const readRejectedPeer = objectOf<RejectedPeer>({
   reason: oneOf('cluster-mismatch', 'not-a-member', 'committed-conflict'),
 });
 
+const readRollCall = objectOf<RollCallStatus>({
+  found: listOf(objectOf({ id: readID, address: readPrintable })),
+  missing: listOf(readID),
+  hasMajority: assertBoolean,
+});
+
 const readStatus = objectOf<AdminStatus>(
   {
     id: readID,
@@ -62,6 +68,7 @@ const readStatus = objectOf<AdminStatus>(
     isBootstrapping: assertBoolean,
     role: readPrintable,
     waitingFor: orNull(readPrintable),
+    rollCall: orNull(readRollCall),
     leader: readID,
     leaderlessMs: orNull(assertFiniteNumber),
     term: assertFiniteNumber,

@@ -20,7 +20,6 @@ import { RunningServer } from './simulated-cluster.ts';
 const FAULT_PHASE_MS = 5000;
 /** The timeout for each wait outside the fault phase. */
 const WAIT_TIMEOUT_MS = 60_000;
-const HOPELESS_MS = 15_000;
 /** The fraction of runs whose faults begin before the cluster exists. */
 const EARLY_FAULTS_FRACTION = 0.3;
 /** These need a second cluster, a watched transport, or an operator who replaces disks. */
@@ -59,7 +58,6 @@ class ClusterRun {
   readonly #services = new Map<SimNode, Service>();
   /** Makes every process name, new ID and new address unique. */
   #serial = 0;
-  #lastMove: { readonly host: SimNode; readonly from: string } | null = null;
 
   constructor(seed: number, traceLines: number) {
     const random = randomStreams(seed)('setup');
@@ -92,7 +90,6 @@ class ClusterRun {
     this.#injector.start();
     await this.#hosts.until(() => false, FAULT_PHASE_MS);
     this.#injector.stop();
-    await this.#undoHopelessMove();
     await this.#waitFor('every server to join', () => this.#isWhole());
     await this.#checkService();
     await this.#waitFor('every server to stop', this.#hosts.shutDown());
@@ -163,17 +160,8 @@ class ClusterRun {
   /** One change at a time: a majority that has moved cannot find each other. */
   #move(host: SimNode): boolean {
     if (!this.#isWhole() || !this.#hosts.nodes.some((one) => one === host)) return false;
-    this.#lastMove = { host, from: host.address };
     restartAt(host, this.#newName('sim:moved'));
     return true;
-  }
-
-  /** One voter of two cannot elect a leader while the other is away. `join` logs this remedy. */
-  async #undoHopelessMove(): Promise<void> {
-    if (this.#lastMove === null || this.#hosts.nodes.length !== 2) return;
-    const hasLeader = () => this.#hosts.newestLeader() !== undefined;
-    if (await this.#hosts.until(() => this.#isWhole(), HOPELESS_MS)) return;
-    if (!hasLeader()) restartAt(this.#lastMove.host, this.#lastMove.from);
   }
 
   #replaceDisk(host: SimNode): boolean {

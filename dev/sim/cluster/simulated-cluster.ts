@@ -1,7 +1,11 @@
 import { serveAdmin } from '../../../addons/admin/index.ts';
+import { AdminClient, dialerOver } from '../../../addons/admin/requests/admin-client.ts';
+import { decodeBody, encodeBody } from '../../../addons/admin/requests/bodies.ts';
+import type { AdminRequest } from '../../../addons/admin/requests/request.ts';
 import { type ClusterMember, serveCluster } from '../../../addons/cluster/index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { seededRandom } from '../../../internal/random.ts';
 import type { Config } from '../../../raft/config.ts';
 import { type ServerAddress, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
 import type { ApplyFuture } from '../../../raft/future.ts';
@@ -10,7 +14,7 @@ import { RaftState } from '../../../raft/state.ts';
 import type { Timeout } from '../../../raft/timeout.ts';
 import { openPort } from '../../../testing/sim/network/sim-stream-layer.ts';
 import { configOf } from '../../../testing/sim/world/profile.ts';
-import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { RunningProgram, SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { newWorld, type World } from '../../../testing/sim/world/world.ts';
@@ -220,6 +224,21 @@ export class SimulatedCluster {
     const [outcome] = await this.settle(result);
     if (outcome.status === 'rejected') throw outcome.reason;
     return outcome.value;
+  }
+
+  /** Sends an admin request from another machine, as the CLI does. */
+  async request<Params, Result>(
+    { address }: RunningServer,
+    { kind, name, readResult }: AdminRequest<Params, Result>,
+    params: Params,
+  ): Promise<Result> {
+    const { scheduler, network } = this.world;
+    const process = new SimProcess(scheduler, 'operator');
+    const port = { process, address: 'sim:operator', random: seededRandom(1), isSmooth: true };
+    const client = new AdminClient(dialerOver(openPort(network, port)), process, '');
+    const request = { kind, body: encodeBody(params), timeoutMs: 30_000 };
+    const response = client.call(address, request).finally(() => client.close());
+    return decodeBody(name, await this.settle(response), readResult);
   }
 
   async run(ms: number): Promise<void> {
