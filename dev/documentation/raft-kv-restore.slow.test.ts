@@ -8,7 +8,6 @@ import { DISASTER_RECOVERY, runbookCommands } from './runbook-commands.ts';
 import { quorate, readFrom } from './runbook-operator.ts';
 
 const SERVER = new URL('../../dist/examples/raft-kv/server.js', import.meta.url);
-const RUNBOOK_NAMES = { node1: 'a', node2: 'b', node3: 'c' };
 const directory = mkdtempSync(join(tmpdir(), 'quorate-raft-kv-restore-'));
 const backup = join(directory, 'backup.tar.gz');
 const servers = new RaftServers(await findPorts(7651), directory, SERVER);
@@ -22,14 +21,6 @@ async function run(...args: string[]): Promise<string> {
   const { code, out, err } = await quorate(args);
   expect(code, out + err).toBe(0);
   return out;
-}
-
-/** Runs a server command on each server that its comment names. */
-async function runOnServers(words: readonly string[]): Promise<void> {
-  const names = NAMES.filter((name) => words.includes(RUNBOOK_NAMES[name]));
-  await Promise.all(
-    names.map((name) => (words.includes('init') ? servers.init(name) : servers.launch(name))),
-  );
 }
 
 /** Repeats the restore if an election on a busy machine interrupts it, as the runbook says. */
@@ -55,8 +46,10 @@ it('restores raft-kv by following "All data is gone"', async () => {
     ],
   ]);
   for (const words of runbookCommands(DISASTER_RECOVERY, 'Restore raft-kv into a new cluster')) {
-    if (words[0] === 'node') await runOnServers(words);
-    else await restore(words.map((word) => placeholders.get(word) ?? word));
+    const args = words.map((word) => placeholders.get(word) ?? word);
+    if (args[0] === 'node') await Promise.all(NAMES.map((name) => servers.launch(name)));
+    else if (args[0] === 'init') await run(...args);
+    else await restore(args);
   }
 
   await retry(() => servers.write('node2', [['after', '2']]));

@@ -64,7 +64,7 @@ function edit(pattern: RegExp, replacement: string): void {
 }
 
 function setSize(size: number): void {
-  const addresses = Array.from({ length: size }, (_, n) => `kv-${n}.$(PEERS):8400`);
+  const addresses = Array.from({ length: size }, (_, n) => `kv-${n}.$(PEERS):7400`);
   edit(/replicas: \d/, `replicas: ${size}`);
   edit(/--join=.*/, `--join=${addresses.join()}`);
 }

@@ -14,8 +14,6 @@ import { remapPortsAndPaths } from '../documentation/terminals.ts';
 const run = promisify(execFile);
 
 const PAGE = 'node_modules/quorate/examples/raft-kv/README.md';
-/** The page starts the first server on its default ports, which other tests may be using. */
-const DEFAULT_PORTS = '--raft 127.0.0.1:7001 --http 127.0.0.1:8001';
 /** Generous, because it only guards against hangs. */
 const TIMEOUT_MS = 180_000;
 const RETRY_INTERVAL_MS = 100;
@@ -33,7 +31,6 @@ function scriptsOf(section: string): string[] {
 
 /** Writes out every address of a command, so that it can be replaced with a free one. */
 function withAllAddresses(line: string): string[] {
-  if (line.startsWith('node ') && !line.includes('--raft')) return [`${line} ${DEFAULT_PORTS}`];
   const [range, first, last] = /\[(\d+)-(\d+)\]/.exec(line) ?? [];
   if (range === undefined) return [line];
   const length = Number(last) - Number(first) + 1;

@@ -69,8 +69,8 @@ export async function runCLI(...args: string[]): Promise<void> {
   await promisify(execFile)(process.execPath, [CLI, ...args, '--yes']);
 }
 
-/** Creates a cluster from running replicas whose data directories are new. */
-export async function initReplicas(address: string): Promise<void> {
+/** Creates a cluster from running servers whose data directories are new. */
+export async function initCluster(address: string): Promise<void> {
   await promisify(execFile)(process.execPath, [CLI, 'init', address]);
 }
 

@@ -1,4 +1,4 @@
-import { initReplicas } from '../demo/run.ts';
+import { initCluster } from '../demo/run.ts';
 import { type Entry, NAMES, type Name, retry, Servers } from '../demo/servers.ts';
 
 /** Runs server.ts as three processes. */
@@ -8,7 +8,7 @@ export class ReplicaServers extends Servers {
     for (const name of NAMES) this.#launch(name);
     // Any response shows that a server is running. None is ready before the cluster exists.
     for (const name of NAMES) await this.waitUntil(name, () => fetch(`${this.url(name)}/status`));
-    await initReplicas(this.address('node1'));
+    await initCluster(this.address('node1'));
     for (const name of NAMES) await this.waitFor(name, '/status');
   }
 

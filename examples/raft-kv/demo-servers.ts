@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { initCluster } from '../demo/run.ts';
 import { type Entry, NAMES, type Name, retry, Servers } from '../demo/servers.ts';
 import type { Status } from './service.ts';
 
@@ -13,10 +14,9 @@ export class RaftServers extends Servers {
     this.#program = program;
   }
 
-  /** Runs `init` for a stopped server. Throws if it fails. */
-  async init(name: Name): Promise<void> {
-    this.fork(name, this.#program, ['init', ...this.#flags(name)]);
-    if ((await this.exited(name)) !== 0) throw new Error(this.log(name));
+  /** Runs `quorate init` against a running server. Throws if it fails. */
+  init(name: Name): Promise<void> {
+    return initCluster(this.address(name));
   }
 
   /** Starts a server, and waits only until it listens. */
@@ -36,9 +36,9 @@ export class RaftServers extends Servers {
 
   /** Creates a cluster on node1 as README.md describes. The other servers may still be joining. */
   async bootstrap(): Promise<void> {
-    await Promise.all([this.launch('node2'), this.launch('node3')]);
+    await Promise.all(NAMES.map((name) => this.launch(name)));
     await this.init('node1');
-    await this.start('node1');
+    await this.ready('node1');
   }
 
   /** Gives a server another Raft address, from its next start. */
@@ -83,7 +83,7 @@ export class RaftServers extends Servers {
     return new URL(this.url(name)).host;
   }
 
-  /** A server has the same command line on every start, unless it has moved. */
+  /** A server has the same command line on every start, unless one has moved. */
   #flags(name: Name): string[] {
     return [
       `--name=${name}`,
@@ -92,7 +92,7 @@ export class RaftServers extends Servers {
       `--http=${this.httpAddress(name)}`,
       // A short log forces a replaced server to install a snapshot.
       '--trailing-logs=256',
-      `--join=${NAMES.map((server) => this.httpAddress(server)).join(',')}`,
+      `--join=${NAMES.map((server) => this.address(server)).join(',')}`,
     ];
   }
 }

@@ -30,7 +30,7 @@ const otherThan = (name: Name): Name => (name === 'node1' ? 'node2' : 'node1');
 async function formCluster(servers: RaftServers): Promise<void> {
   show('newRaft()', 'starting examples/raft-kv as three processes');
   await servers.bootstrap();
-  show('bootstrapCluster()', 'node1 created the cluster');
+  show('cluster.init()', 'node1 created the cluster');
   for (const name of ['node2', 'node3'] as const) {
     await servers.ready(name);
     show('cluster.join()', `${name} joined`);
@@ -45,7 +45,7 @@ async function killLeader(servers: RaftServers, load: Load): Promise<Name> {
   const killedMs = performance.now();
   show('kill -9', `killed the leader, ${victim}, after ${formatNumber(load.written)} records`);
   const next = await servers.leader(otherThan(victim));
-  show('leaderWithID()', `${next} took over after ${secondsSince(killedMs)} s`);
+  show('cluster.leader()', `${next} took over after ${secondsSince(killedMs)} s`);
   return victim;
 }
 

@@ -1,19 +1,51 @@
 import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { unpack } from 'msgpackr';
-import { newLog } from 'quorate';
+import { Configuration, newLog } from 'quorate';
+import { newInmemSnapshotStore } from 'quorate/snapshot';
+import { newInmemTransport } from 'quorate/transport';
 import { expect, it } from 'vitest';
 import { type Change, encodeCommand, encodeWrite, KeyValueFSM } from './fsm.ts';
 
-const leader = { id: 'a', httpAddress: 'a:1', clusterID: 'c' };
+const END = encodeCommand({ type: 'leader', leader: null });
 const records = Object.entries({ empty: '', é: `\ufeff${'x'.repeat(70)}` });
-const snapshot = Buffer.concat([encodeWrite(records), encodeCommand({ type: 'leader', leader })]);
+const snapshot = Buffer.concat([encodeWrite(records), END]);
+
+/** Written by the version that stored its leader's HTTP address. Never regenerate these bytes. */
+const STORED = {
+  log: [
+    '3gACpHR5cGWmbGVhZGVypmxlYWRlct4AA6JpZKFhq2h0dHBBZGRyZXNzo2E6MaljbHVzdGVySUShYw==',
+    '3gACpHR5cGWld3JpdGWnY2hhbmdlc5KSoWuhdpKkZ29uZaF4',
+    '3gACpHR5cGWld3JpdGWnY2hhbmdlc5GSpGdvbmXA',
+  ],
+  snapshot:
+    '3gACpHR5cGWld3JpdGWnY2hhbmdlc5GSoWuhdt4AAqR0eXBlpmxlYWRlcqZsZWFkZXLeAAOiaWShYatodHRwQWRkcmVzc6NhOjGpY2x1c3RlcklEoWM=',
+  emptySnapshot: '3gACpHR5cGWmbGVhZGVypmxlYWRlcsA=',
+};
+const bytes = (base64: string) => Buffer.from(base64, 'base64');
+
+it("reads a log and a snapshot that contain a leader's address", async () => {
+  const [replayed, restored] = [new KeyValueFSM(), new KeyValueFSM()];
+  for (const command of STORED.log) replayed.apply({ ...newLog(), data: bytes(command) });
+  await restored.restore(Readable.from([bytes(STORED.snapshot)]));
+  for (const fsm of [replayed, restored]) expect(fsm.records()).toEqual([['k', 'v']]);
+});
+
+it('ends a snapshot as earlier versions require, so that a server can be rolled back', async () => {
+  const [fsm, store] = [new KeyValueFSM(), newInmemSnapshotStore()];
+  const sink = await store.create(1, 1, 1, new Configuration([]), 1, newInmemTransport('a')[1]);
+  await fsm.snapshot().persist(sink);
+  await sink.close();
+  const { reader } = await store.open(sink.id());
+  expect(await buffer(reader)).toEqual(bytes(STORED.emptySnapshot));
+});
 
 it('restores a snapshot that arrives byte by byte', async () => {
   const fsm = new KeyValueFSM();
   await fsm.restore(Readable.from([...snapshot].map((byte) => Uint8Array.of(byte))));
-  expect([fsm.records(), fsm.leader()]).toEqual([records, leader]);
+  expect(fsm.records()).toEqual(records);
 });
 
 it('rejects a snapshot that is truncated at any byte, and keeps its state', async () => {
@@ -47,7 +79,7 @@ it('reads commands in which every key and value is stored as bytes', async () =>
     write('empty', Buffer.alloc(0)),
     encodeWrite([['deleted', 'x']]),
     write('deleted', null),
-    encodeCommand({ type: 'leader', leader }),
+    END,
   ];
   const fsm = new KeyValueFSM();
   await fsm.restore(Readable.from(commands));

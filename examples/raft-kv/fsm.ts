@@ -15,13 +15,6 @@ const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 /** Sets a key, or deletes it if the value is `null`. */
 export type Change = readonly [key: string, value: string | null];
 
-/** Where the leader accepts HTTP requests. Raft itself knows only Raft addresses. */
-interface Leader {
-  readonly id: string;
-  readonly httpAddress: string;
-  readonly clusterID: string;
-}
-
 /** A key or value in a command: a string, or its UTF-8 bytes. */
 type StoredText = string | Uint8Array;
 
@@ -35,9 +28,15 @@ function decodeText(stored: StoredText): string {
   return typeof stored === 'string' ? Buffer.from(stored).toString() : utf8.decode(stored);
 }
 
+/**
+ * Ends a snapshot, and changes no state. Stored logs and snapshots can have a leader's address in
+ * this command, and earlier versions of this service read only snapshots that end with it.
+ */
+const END = { type: 'leader', leader: null } as const;
+
 type Command =
   | { readonly type: 'write'; readonly changes: readonly [StoredText, StoredText | null][] }
-  | { readonly type: 'leader'; readonly leader: Leader | null };
+  | typeof END;
 
 /** Encodes a command as MessagePack. A snapshot is a sequence of commands. */
 export const encodeCommand: (command: Command) => Uint8Array = pack;
@@ -75,7 +74,6 @@ function* zip(keys: readonly string[], values: readonly string[]): Generator<[st
 export class KeyValueFSM implements BatchingFSM {
   // Unlike an object, a Map has no special keys such as `__proto__`.
   #records = new Map<string, string>();
-  #leader: Leader | null = null;
 
   get(key: string): string | undefined {
     return this.#records.get(key);
@@ -84,11 +82,6 @@ export class KeyValueFSM implements BatchingFSM {
   /** Returns a copy of all records, which later commands do not change. */
   records(): [string, string][] {
     return [...this.#records];
-  }
-
-  /** Returns the last leader that published its address. It may no longer be the leader. */
-  leader(): Leader | null {
-    return this.#leader;
   }
 
   apply(log: AppliedLog): void {
@@ -102,7 +95,6 @@ export class KeyValueFSM implements BatchingFSM {
 
   snapshot(): FSMSnapshot {
     // Capture the state now, because commands are applied while `persist` runs.
-    const leader = this.leader();
     // Two flat arrays need a quarter of the memory of one pair per record.
     const keys = [...this.#records.keys()];
     const values = [...this.#records.values()];
@@ -110,8 +102,7 @@ export class KeyValueFSM implements BatchingFSM {
       async persist(sink) {
         const records = zip(keys, values);
         for (const changes of inChunks(records)) await sink.write(encodeWrite(changes));
-        // This command also marks the end of the snapshot.
-        await sink.write(encodeCommand({ type: 'leader', leader }));
+        await sink.write(encodeCommand(END));
       },
       release() {},
     };
@@ -130,12 +121,11 @@ export class KeyValueFSM implements BatchingFSM {
     await pipeline(reader, decoder, async (commands: AsyncIterable<Command>) => {
       for await (const command of commands) {
         restored.#execute(command);
-        isComplete = command.type === 'leader';
+        isComplete = command.type === END.type;
       }
     });
     if (!isComplete) throw new Error('the snapshot is truncated');
     this.#records = restored.#records;
-    this.#leader = restored.#leader;
   }
 
   #execute(command: Command): void {
@@ -146,8 +136,7 @@ export class KeyValueFSM implements BatchingFSM {
           else this.#records.set(decodeText(key), decodeText(value));
         }
         break;
-      case 'leader':
-        this.#leader = command.leader;
+      case END.type:
         break;
       default:
         // Throwing stops this server. Skipping the command would make its state diverge.

@@ -84,7 +84,8 @@ spec:
             - --bind=0.0.0.0
             - --raft=$(POD).$(PEERS):7400
             - --http=$(POD).$(PEERS):8400
-            - --join=kv-0.$(PEERS):8400,kv-1.$(PEERS):8400,kv-2.$(PEERS):8400
+            # Name every pod. $(PEERS) alone omits a pending pod, whose data `init` would overlook.
+            - --join=kv-0.$(PEERS):7400,kv-1.$(PEERS):7400,kv-2.$(PEERS):7400
             - --allow-host=kv,kv.$(NS),kv.$(NS).svc,kv.$(NS).svc.cluster.local
             # - --tls-ca=/tls/raft-ca.pem
             # - --tls-cert=/tls/kv.pem

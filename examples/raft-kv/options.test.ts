@@ -5,14 +5,14 @@ const CLEAN = {
   raft: 'a:7001',
   http: 'a:8001',
   bind: '0.0.0.0',
-  join: 'a:8001,b:8001,[::1]:8001',
+  join: 'a:7001,b:7001,[::1]:7001',
   'allow-host': 'kv,kv.example',
   'trailing-logs': '100',
 };
 
 function parse(retype: (value: string) => string) {
   const flags = Object.entries(CLEAN).map(([name, value]) => `--${name}=${retype(value)}`);
-  return parseOptions(['--data=data', ...flags], { QUORATE_ADMIN_TOKEN: retype('two words') });
+  return parseOptions(['--data=data', ...flags]);
 }
 
 it.each<[string, (value: string) => string]>([
@@ -27,9 +27,8 @@ it.each<[string, (value: string) => string]>([
     raftAddress: 'a:7001',
     httpAddress: 'a:8001',
     bindHost: '0.0.0.0',
-    peers: ['b:8001', '[::1]:8001'],
+    seeds: ['a:7001', 'b:7001', '[::1]:7001'],
     allowedHosts: ['kv', 'kv.example'],
     trailingLogs: 100,
-    adminToken: 'two words',
   });
 });

@@ -71,20 +71,16 @@ it('rejects bad input', async () => {
   expect((await send('node1', 'PUT', '/kv/a', Uint8Array.of(0xff))).status).toBe(400);
 });
 
-it.each(['127.0.0.1:8001', 'localhost:8001'])(
-  'rejects a --join list of only itself: %s',
-  (list) => {
-    const args = [
-      fileURLToPath(SERVER),
-      'init',
-      '--data',
-      join(directory, 'alone'),
-      '--join',
-      list,
-    ];
-    expect(String(spawnSync(process.execPath, args).stderr)).toContain('--join must list');
-  },
-);
+it.each([
+  ['only itself', '127.0.0.1:7001'],
+  ['another spelling of itself', 'localhost:7001'],
+  ['HTTP addresses', '127.0.0.1:8001,127.0.0.1:8002'],
+])('rejects a --join list of %s', (_, list) => {
+  const args = [fileURLToPath(SERVER), '--data', join(directory, 'alone'), '--join', list];
+  const { status, stderr } = spawnSync(process.execPath, args);
+  expect(String(stderr)).toContain('--join must list the Raft addresses');
+  expect(status).toBe(2);
+});
 
 it('finishes the writes in progress before it exits on SIGTERM', async () => {
   const leader = await servers.leader('node1');
@@ -128,7 +124,7 @@ it('serves TLS under its host name, and only with all three flags', async () => 
     '--data=tls',
     `--raft=localhost:${port}`,
     `--http=${http}`,
-    `--join=${http},${await freeAddress()}`,
+    `--join=localhost:${port},${await freeAddress()}`,
     '--tls-ca=raft-ca.pem',
     '--tls-cert=localhost.pem',
   ];
@@ -186,22 +182,29 @@ it('exits if it restarts after its removal, and joins again once it is empty', a
   await servers.start('node2');
 });
 
-it('refuses to repeat init on a lost disk, and rejoins from a snapshot under a new ID', async () => {
+it('rejoins from a snapshot under a new ID after a lost disk, and refuses init', async () => {
   const records = Array.from({ length: 300 }, (_, i) => [`key${i}`, `\u2028é${i}`] as const);
   for (const record of records) await retry(() => servers.write('node1', [record]));
   for (const name of ['node2', 'node3'] as const) await requestSnapshot(servers.address(name));
   const { id } = await servers.status('node1');
   await servers.loseDisk('node1');
+  await servers.launch('node1');
   await expect(servers.init('node1')).rejects.toThrow('already belongs to a cluster');
-  await servers.start('node1');
+  await servers.ready('node1');
   expect((await servers.status('node1')).id).not.toBe(id);
   expect(await servers.records('node1')).toEqual(new Map(records));
   expect(allLogs()).toContain(`command=RemoveServer server-id=${id}`);
   expect(servers.log('node1')).toContain('Installed remote snapshot');
 });
 
-it('exits with 0 on SIGTERM, and refuses init while the other servers are down', async () => {
+it('exits with 0 on SIGTERM, and refuses init while the only server with data is down', async () => {
   for (const name of NAMES) expect(await servers.kill(name, 'SIGTERM')).toBe(0);
-  await servers.loseDisk('node1');
-  await expect(servers.init('node1')).rejects.toThrow('cannot confirm that no cluster exists');
+  for (const name of ['node1', 'node2'] as const) {
+    await servers.loseDisk(name);
+    await servers.launch(name);
+  }
+  await expect(servers.init('node1')).rejects.toThrow(
+    `cannot confirm that ${servers.address('node3')} is empty`,
+  );
+  expect(await servers.status('node1')).toMatchObject({ lastIndex: 0 });
 });

@@ -1,13 +1,12 @@
 /** Writes and linearizable reads on any server, and the server's status. */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
-import { type RaftNode, RaftState } from 'quorate';
+import type { RaftNode } from 'quorate';
 import type { ClusterMember } from 'quorate/cluster';
-import { type Change, encodeCommand, encodeWrite, type KeyValueFSM } from './fsm.ts';
+import { type Change, encodeWrite, type KeyValueFSM } from './fsm.ts';
 import { HTTPError } from './input.ts';
 
 export const REQUEST_TIMEOUT_MS = 5000;
-const PUBLISH_INTERVAL_MS = 250;
+/** `GET /status` must respond promptly, even if the leader is missing or frozen. */
+const LEADER_TIMEOUT_MS = 250;
 /** The request had no effect and never will, so it is safe to retry. */
 export const NOT_APPLIED = 503;
 /** The write may have been applied, or may be applied later. A retry could apply it twice. */
@@ -16,8 +15,9 @@ const OUTCOME_UNKNOWN = 504;
 /** The parts of one running server. */
 export interface Service {
   readonly raft: RaftNode;
-  readonly cluster: ClusterMember;
+  readonly cluster: ClusterMember<Service['self']>;
   readonly fsm: KeyValueFSM;
+  /** This server's `meta`, which the others can ask for. */
   readonly self: { readonly id: string; readonly httpAddress: string };
 }
 
@@ -40,27 +40,10 @@ export async function read<T>({ cluster, fsm }: Service, query: (fsm: KeyValueFS
 }
 
 /** The reply to `GET /status`. `clusterID` is empty until the server learns it from a leader. */
-export type Status = ReturnType<typeof statusOf>;
+export type Status = Awaited<ReturnType<typeof statusOf>>;
 
-export function statusOf({ raft, fsm }: Service) {
+export async function statusOf({ raft, cluster }: Service) {
+  const leader = await cluster.leader(LEADER_TIMEOUT_MS).catch(() => null);
   const { id, address: raftAddress, clusterID, lastIndex } = raft.status();
-  const leader = fsm.leader();
-  // A copied disk or a restored backup contains the address of the original cluster's leader.
-  const isCurrent = leader?.clusterID === clusterID && leader.id === raft.leaderWithID().id;
-  return { id, raftAddress, clusterID, lastIndex, leader: isCurrent ? leader : null };
-}
-
-/**
- * Keeps the leader's HTTP address in the FSM until the node stops. Only `GET /status` needs it.
- * Asking the servers in `--join` would make that route wait for a frozen leader, and the list may
- * not include the leader.
- */
-export async function publishLeader({ raft, fsm, self }: Service): Promise<void> {
-  while (raft.state() !== RaftState.Shutdown) {
-    const leader = { ...self, clusterID: raft.clusterID() };
-    if (raft.state() === RaftState.Leader && !isDeepStrictEqual(fsm.leader(), leader)) {
-      await raft.apply(encodeCommand({ type: 'leader', leader })).error();
-    }
-    await sleep(PUBLISH_INTERVAL_MS);
-  }
+  return { id, raftAddress, clusterID, lastIndex, leader: leader?.meta ?? null };
 }

@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
 import { findPorts, NAMES } from '../../../examples/demo/servers.ts';
-import { RaftServers } from '../../../examples/raft-kv/demo-servers.ts';
+import type { RaftServers } from '../../../examples/raft-kv/demo-servers.ts';
 import { measureLoad } from '../../processes/peer/bench.ts';
 import { ROOT } from '../../root.ts';
 import { type Plan, type Side, sideBySide } from './side-by-side.ts';
@@ -49,8 +49,12 @@ export async function measureRaftKV(plan: Plan, baseline?: string): Promise<obje
   try {
     for (const [name, checkout] of checkouts) {
       const program = pathToFileURL(resolve(checkout, 'dist/examples/raft-kv/server.js'));
+      // Each checkout knows its own command line.
+      const { RaftServers: Servers }: { RaftServers: typeof RaftServers } = await import(
+        new URL('demo-servers.js', program).href
+      );
       const directory = await mkdtemp(join(tmpdir(), 'quorate-forwarding-'));
-      const servers = new RaftServers(await findPorts(FIRST_PORT), directory, program);
+      const servers = new Servers(await findPorts(FIRST_PORT), directory, program);
       started.push(servers);
       await servers.bootstrap();
       for (const server of NAMES) await servers.ready(server);
