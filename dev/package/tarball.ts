@@ -85,6 +85,8 @@ export async function exampleProblems(files: readonly string[]): Promise<string[
       'examples/raft-kv/server.ts',
       'examples/go-json/codec.ts',
       'examples/go-msgpack/codec.ts',
+      'examples/recipes/deduplicate.ts',
+      'examples/recipes/watch.ts',
       'examples/worker-fsm/*.js',
       'examples/worker-snapshots/*.js',
     ],
