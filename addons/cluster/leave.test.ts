@@ -170,10 +170,14 @@ it('does not fail the calls of a reset server that replays its own removal', asy
   const { a, b } = await sim.three({ config: { maxAppendEntries: 1 } });
   await leave(sim, b);
   b.host.crash('kill');
+  await sim.call(a, () => Promise.all(Array.from({ length: 300 }, () => a.apply('x'))));
   const reset = await sim.start('reset', { id: 'b' });
   reset.host.disk.speed = { minSyncMs: 50, maxSyncMs: 50 };
-  const calls = () => Promise.all([reset.cluster.join([a.address]), reset.apply('x')]);
-  expect(await sim.call(reset, calls)).toEqual([undefined, 1]);
+  await sim.begin(reset, () => reset.cluster.join([a.address]));
+  await sim.until(() => reset.raft.access.wasRemoved('b'));
+  const { result } = await sim.begin(reset, () => reset.apply('x'));
+  expect(reset.members).toEqual(['a', 'c']);
+  expect(await sim.settle(result)).toBe(301);
 });
 
 it('never lets a copy remove the original', async () => {

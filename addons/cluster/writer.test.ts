@@ -105,22 +105,26 @@ it('refuses an oversized command without waiting for a leader', async () => {
   ]);
 });
 
-it('sends a burst only as fast as the size of its responses allows', async () => {
+it('opens the window only as far as it is in use', async () => {
   const sim = new SimulatedCluster();
   const { b } = await sim.three();
-  const sent = vi.spyOn(ResponseWindow.prototype, 'sent');
-  const burst = (count: number) => Promise.all(Array.from({ length: count }, () => b.apply('x')));
-  await sim.call(b, () => burst(1000));
-  await sim.call(b, () => burst(1));
-  await sim.call(b, () => burst(100));
-  const inFlight = sent.mock.calls.flat();
-  sent.mockRestore();
-  expect(inFlight).toEqual([64, 256, 680, 1, 64, 36]);
+  using sent = vi.spyOn(ResponseWindow.prototype, 'sent');
+  const burst = async (count: number) => {
+    sent.mockClear();
+    await sim.call(b, () => Promise.all(Array.from({ length: count }, () => b.apply('x'))));
+    return sent.mock.calls.flat();
+  };
+  expect([await burst(1000), await burst(300)]).toEqual([[64, 256, 680], [300]]);
+  await sim.run(1000);
+  expect([await burst(100), await burst(1), await burst(100)]).toEqual([[64, 36], [1], [64, 36]]);
+});
 
-  const window = new ResponseWindow();
-  window.sent(64);
-  window.received(400_000);
-  expect(window.room(0)).toBe(42);
+it('narrows the window after large responses, even if small ones follow in their batch', async () => {
+  const sim = new SimulatedCluster();
+  const { b } = await sim.three({ respond: (_, n) => (n <= 16 ? new Uint8Array(1_000_000) : n) });
+  using sent = vi.spyOn(ResponseWindow.prototype, 'sent');
+  await sim.call(b, () => Promise.all(Array.from({ length: 150 }, () => b.apply('x'))));
+  expect(sent.mock.calls.flat()).toEqual([64, 68, 18]);
 });
 
 it('drops only a large response when the leader has no room left', () => {

@@ -52,7 +52,7 @@ export class Writer {
   readonly #route: LeaderRoute;
   readonly #service: LeaderService;
   readonly #window: SendWindow<Write>;
-  readonly #responses = new ResponseWindow();
+  readonly #responses: ResponseWindow;
   readonly #timeouts: WriteTimeouts;
   readonly #detached = captureAsyncContext();
   #destination: Destination = { link: null };
@@ -72,6 +72,7 @@ export class Writer {
     this.#route = route;
     this.#service = service;
     this.#window = new SendWindow(limits);
+    this.#responses = new ResponseWindow(local.clock);
     this.#timeouts = new WriteTimeouts(local.clock, (...expired) => this.#expire(...expired));
     route.onLeader = () => {
       this.#lastFailure = null;
@@ -208,17 +209,18 @@ export class Writer {
       const error = asError(aborted ? reason : thrown);
       results = batch.map(() => ({ outcome, index: 0, response: null, error }));
     }
+    const applied = results.filter(({ outcome }) => outcome === 'applied');
+    const totalBytes = applied.reduce((sum, { response }) => sum + (response?.length ?? 0), 0);
+    if (applied.length > 0) this.#responses.received(applied.length, totalBytes);
     batch.reverse();
     for (const { outcome, index, response, error } of results) {
       const write = batch.pop();
       if (write === undefined) return;
-      const sizeBytes = response?.length ?? 0;
-      if (outcome === 'applied') this.#responses.received(sizeBytes);
       this.#release(write, destination);
       if (error !== null) this.#failed(write, outcome, index, error);
       else this.#applied(write, index, decodeResponse, response);
       // Lets the caller drop a large response before the next one is decoded.
-      if (sizeBytes >= LARGE_RESPONSE_BYTES) await undefined;
+      if ((response?.length ?? 0) >= LARGE_RESPONSE_BYTES) await undefined;
     }
   }
 
