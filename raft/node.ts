@@ -203,6 +203,7 @@ export interface RaftNode {
    *
    * A voter's address changes only if the server at the new address has that voter's entries. A
    * leader that cannot tell, because it has not heard from the voter, catches that server up first.
+   * With `serveCluster`, it fails with `ERR_NO_QUORUM` unless the other voters can commit the change.
    *
    * A removed server without pre-vote may return with a newer term than the leader's. The leader
    * then adds it as a nonvoter and steps down, and the call fails with {@link ErrLeadershipLost}.

@@ -44,9 +44,11 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
   /**
    * Resolves once the leader confirms that this server is a member at its current address. Call it
    * on every start. It adds a new server, updates the address of one that has moved, and otherwise
-   * changes nothing. It never creates a cluster. By default, it waits without limit, and logs why.
+   * changes nothing. A voter that has moved or lost its data also waits until it counts again. It
+   * never creates a cluster. By default, it waits without limit, and logs why.
    *
-   * @param seeds where to ask for the leader. An empty server joins whichever cluster they lead to
+   * @param seeds where to ask for the leader. An empty server joins whichever cluster they lead to.
+   *   If a majority has moved, they must name every voter
    * @returns a future. Errors: `ERR_REMOVED` if an operator removed this server, `ERR_ID_IN_USE` if
    *   it is a copy or an empty namesake of a member at another address, `ERR_PERMISSION_DENIED`,
    *   `ERR_UNAUTHENTICATED`, `ERR_INVALID_ADDRESS`, `ERR_INVALID_CONFIGURATION`, `ERR_TIMEOUT`,
