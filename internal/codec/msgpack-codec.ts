@@ -22,7 +22,7 @@ const withoutSharing = Object.freeze({
   encode: (value: unknown) => writeValue(value, COMMAND_LIMITS).slice(),
   decode: (bytes: Uint8Array) => readValue(bytes, COMMAND_LIMITS),
   encodeItem: (item: unknown) => writeValue(item, ITEM_LIMITS),
-  decodeItem: (bytes: Uint8Array) => readValue(bytes, ITEM_LIMITS),
+  decodeItem: (bytes: Uint8Array) => readValue(bytes, MUTABLE_ITEM_LIMITS),
 });
 
 /**

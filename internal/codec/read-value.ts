@@ -2,9 +2,8 @@
 import { Unpackr } from 'msgpackr/unpack';
 import { MsgpackError } from '../msgpack/error.ts';
 import { isDate } from '../type-guards.ts';
-import { resolveReferences } from './references.ts';
 import { scanValue } from './scan-value.ts';
-import { MAX_TAG, untag } from './tagged-values.ts';
+import { type Decoded, MAX_TAG, untag } from './tagged-values.ts';
 import {
   type ExtensionUse,
   MAX_KEY_LENGTH,
@@ -26,23 +25,28 @@ const asMaps = new Unpackr({ useRecords: false, mapsAsObjects: false, copyBuffer
  * Converts each `Map` to an object. Used for keys that msgpackr cannot safely assign: it would
  * rename `__proto__`, and V8 would allocate a 12 KB array for the 7-byte input `{ 1000: 0 }`.
  */
-function mapsToObjects(value: unknown): unknown {
-  if (Array.isArray(value)) {
-    for (const [index, element] of value.entries()) value[index] = mapsToObjects(element);
+function mapsToObjects(value: unknown, decoded: Decoded): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (!(value instanceof Map)) {
+    decoded?.push(value);
+    if (!Array.isArray(value)) return value;
+    for (const [index, element] of value.entries()) value[index] = mapsToObjects(element, decoded);
+    return value;
   }
-  if (!(value instanceof Map)) return value;
+  const tag: unknown = value.size === 1 ? value.keys().next().value : null;
+  if (typeof tag === 'number') return untag(tag, value.get(tag), decoded);
   const object: Record<string, unknown> = {};
+  decoded?.push(object);
   let isSparse = false;
   for (const [encodedKey, part] of value) {
-    if (typeof encodedKey === 'number') return untag(encodedKey, part);
     const key = typeof encodedKey === 'string' ? encodedKey : untagKey(encodedKey);
     if (!isSparse && key.charCodeAt(0) <= 0x39) {
       object[SPARSE_INDEX] = null;
       delete object[SPARSE_INDEX];
       isSparse = true;
     }
-    if (key === '__proto__') defineOwn(object, key, mapsToObjects(part));
-    else object[key] = mapsToObjects(part);
+    if (key === '__proto__') defineOwn(object, key, mapsToObjects(part, decoded));
+    else object[key] = mapsToObjects(part, decoded);
   }
   return object;
 }
@@ -51,18 +55,22 @@ function mapsToObjects(value: unknown): unknown {
  * Replaces the tagged values in a value that has no special key. Only they can then have an index as
  * a key. This is faster than {@link mapsToObjects}, which builds every object twice.
  */
-function untagAll(value: unknown): unknown {
+function untagAll(value: unknown, decoded: Decoded): unknown {
+  if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) {
-    for (let index = 0; index < value.length; index += 1) value[index] = untagAll(value[index]);
+    decoded?.push(value);
+    for (let index = 0; index < value.length; index += 1)
+      value[index] = untagAll(value[index], decoded);
   } else if (isObject(value)) {
-    for (let tag = 0; tag <= MAX_TAG; tag += 1) {
-      if (Object.hasOwn(value, tag)) return untag(tag, value[tag]);
+    for (let tag = MAX_TAG; tag >= 0; tag -= 1) {
+      if (Object.hasOwn(value, tag)) return untag(tag, value[tag], decoded);
     }
+    decoded?.push(value);
     for (const key of Object.keys(value)) {
       const part = value[key];
-      if (typeof part === 'object') value[key] = untagAll(part);
+      if (typeof part === 'object') value[key] = untagAll(part, decoded);
     }
-  }
+  } else decoded?.push(value);
   return value;
 }
 
@@ -71,7 +79,7 @@ function isObject(value: unknown): value is Record<string, unknown> {
 }
 
 function untagKey(encoded: unknown): string {
-  const key = String(mapsToObjects(encoded));
+  const key = String(mapsToObjects(encoded, null));
   if (key.length <= MAX_KEY_LENGTH) return key;
   throw new MsgpackError(`a key must be a string of at most ${MAX_KEY_LENGTH} characters`);
 }
@@ -120,9 +128,10 @@ function read(unpackr: Unpackr, bytes: Uint8Array, limits: ValueLimits): unknown
   // Pass a fresh view: msgpackr adds a property to its input, and returns `Buffer`s for a `Buffer`.
   const input = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
   let value: unknown;
-  if (found.hasSpecialKey) value = mapsToObjects(asMaps.unpack(input));
-  else value = found.hasTag ? untagAll(asObjects.unpack(input)) : unpackr.unpack(input);
+  const decoded = found.hasReference ? [] : null;
+  if (found.hasSpecialKey) value = mapsToObjects(asMaps.unpack(input), decoded);
+  else value = found.hasTag ? untagAll(asObjects.unpack(input), decoded) : unpackr.unpack(input);
   if (input.buffer.byteLength > MAX_RETAINED_BYTES) asObjects.unpack(NIL);
   if (value === undefined) throw new MsgpackError('the top-level value must not be undefined');
-  return found.hasReference ? resolveReferences(value) : value;
+  return value;
 }

@@ -2,7 +2,8 @@ import { deepStrictEqual } from 'node:assert';
 import { expect, it } from 'vitest';
 import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { Timestamp } from '../time/timestamp.ts';
-import { msgpackCodec } from './msgpack-codec.ts';
+import { COMMAND_LIMITS, msgpackCodec } from './msgpack-codec.ts';
+import { readValue } from './read-value.ts';
 
 const { encode, decode, encodeItem, decodeItem, withoutSharing } = msgpackCodec;
 const roundTrip = <T>(item: T): T => Object(decodeItem(encodeItem(item)));
@@ -34,14 +35,19 @@ const anyGraph = fc
     fc.array(fc.tuple(fc.nat(), fc.nat(), fc.constantFrom('a', 'b', '7', '__proto__', '\ufeff')), {
       size: 'medium',
     }),
+    fc.boolean(),
   )
-  .map(([makers, edges]) => {
+  .map(([makers, edges, hasSpecialKeys]) => {
     const objects = makers.map((make) => make());
     for (const [from, to, key] of edges) {
       const [holder, value] = [from, to].map((at) => objects[at % objects.length]);
       if (Array.isArray(holder)) holder.push(value);
       else if (holder?.constructor === Object)
-        Object.defineProperty(holder, key, { value, enumerable: true, writable: true });
+        Object.defineProperty(holder, hasSpecialKeys ? key : `_${from % 3}`, {
+          value,
+          enumerable: true,
+          writable: true,
+        });
     }
     return objects;
   });
@@ -53,7 +59,7 @@ it('restores shared objects and cycles, and writes them to the same bytes again'
     deepStrictEqual(observe(restored), observe(item));
     deepStrictEqual(encodeItem(restored), bytes);
   });
-  fc.assert(property, runs(100));
+  fc.assert(property, runs(200));
 });
 
 it('numbers objects in the order of their bytes when containers are copied lazily', () => {
@@ -99,6 +105,8 @@ it('still copies shared objects in a command, and rejects a reference there', ()
   const [a, b] = Object(decode(encode([shared, shared])));
   expect(a).not.toBe(b);
   expect(() => decode(encodeItem([shared, shared]))).toThrow('a key must be a string');
+  const withTags = { ...COMMAND_LIMITS, hasTags: true };
+  expect(() => readValue(encodeItem([shared, shared]), withTags)).toThrow('not have references');
 });
 
 it('numbers the objects of a container that is written without a copy', () => {

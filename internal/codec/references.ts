@@ -4,9 +4,6 @@
  * occurrence is encoded as that number, so a value without sharing has no extra bytes.
  */
 
-import { MsgpackError } from '../msgpack/error.ts';
-import { isDate } from '../type-guards.ts';
-
 /** For this many objects, searching an array is faster than creating a `Map`. */
 const MAX_LISTED = 64;
 /** A `Map` throws beyond 2^24 entries. */
@@ -48,36 +45,4 @@ export class ObjectNumbers {
     }
     this.#count += 1;
   }
-}
-
-/** A decoded reference, until {@link resolveReferences} replaces it. */
-export class Reference {
-  readonly number: number;
-
-  constructor(number: number) {
-    this.number = number;
-  }
-}
-
-/** Replaces each {@link Reference} in a decoded value. Throws a `MsgpackError` for an invalid one. */
-export function resolveReferences(value: unknown, objects: object[] = []): unknown {
-  if (typeof value !== 'object' || value === null) return value;
-  if (value instanceof Reference) {
-    const target = objects[value.number];
-    if (target !== undefined) return target;
-    throw new MsgpackError(`reference ${value.number} does not name an earlier object`);
-  }
-  objects.push(value);
-  if (Array.isArray(value)) {
-    for (let index = 0; index < value.length; index += 1) {
-      value[index] = resolveReferences(value[index], objects);
-    }
-  } else if (!ArrayBuffer.isView(value) && !isDate(value)) {
-    const fields: Record<string, unknown> = Object(value);
-    for (const key of Object.keys(fields)) {
-      const part = fields[key];
-      if (typeof part === 'object') fields[key] = resolveReferences(part, objects);
-    }
-  }
-  return value;
 }

@@ -85,7 +85,11 @@ class ValueScanner {
   /** Allows one array as the content, which does not count as a level of nesting. */
   #tagged(): void {
     if (this.#isInTag) throw new MsgpackError('a tagged value must not contain another');
-    if (this.#uint(1) === Tag.Reference) this.#found.hasReference = true;
+    if (this.#uint(1) === Tag.Reference) {
+      if (!this.#limits.hasReferences)
+        throw new MsgpackError('this value must not have references');
+      this.#found.hasReference = true;
+    }
     this.#found.hasTag = true;
     this.#isInTag = true;
     this.#value(this.#limits.maxDepth - 1);

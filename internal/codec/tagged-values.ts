@@ -7,7 +7,6 @@
 import { MsgpackError } from '../msgpack/error.ts';
 import { Timestamp } from '../time/timestamp.ts';
 import { isBytes } from '../type-guards.ts';
-import { Reference } from './references.ts';
 
 /** These numbers are part of the snapshot format. */
 export const Tag = {
@@ -28,10 +27,19 @@ export function tagged(tag: number, content: unknown): Map<number, unknown> {
   return new Map([[tag, content]]);
 }
 
+/** The objects that are decoded so far, by their number; `null` for a value without references. */
+export type Decoded = unknown[] | null;
+
 /** Returns the value that {@link tagged} stands for, or throws a `MsgpackError`. */
-export function untag(tag: number, content: unknown): unknown {
+export function untag(tag: number, content: unknown, decoded: Decoded): unknown {
+  if (tag === Tag.Reference) {
+    const target = typeof content === 'number' ? decoded?.[content] : undefined;
+    if (target !== undefined) return target;
+    throw new MsgpackError('a reference must name an earlier object');
+  }
   const value = valueOfTag(tag, content);
   if (value === null) throw new MsgpackError(`the content of tag ${tag} is invalid`);
+  if (typeof value === 'object') decoded?.push(value);
   return value;
 }
 
@@ -39,7 +47,6 @@ function valueOfTag(tag: number, content: unknown): unknown {
   if (tag === Tag.Buffer) return isBytes(content) ? bufferOf(content) : null;
   if (tag === Tag.Timestamp) return Array.isArray(content) ? timestampOf(content) : null;
   if (tag === Tag.InvalidDate) return content === null ? new Date(Number.NaN) : null;
-  if (tag === Tag.Reference) return typeof content === 'number' ? new Reference(content) : null;
   if (typeof content !== 'string') return null;
   return tag === Tag.String ? stringOf(content) : bigintOf(content);
 }

@@ -13,7 +13,7 @@ export interface ValueLimits {
   readonly isReadBack?: boolean;
   /** Allows the values of `tagged-values.ts`, which are otherwise converted or rejected. */
   readonly hasTags?: boolean;
-  /** Makes the encoder preserve shared objects; see `references.ts`. Requires `hasTags`. */
+  /** Preserves shared objects; see `references.ts`. Requires `hasTags`. */
   readonly hasReferences?: boolean;
 }
 
