@@ -6,6 +6,8 @@ import { exemptionForLoss, exemptionForRefusal } from './idle-exemptions.ts';
 
 const VOTERS = new Configuration(['a', 'b', 'c'].map((id) => ({ id, address: id })));
 const NEWCOMER = {
+  hasGoServers: true,
+  isAfterRecovery: false,
   onlyOneHasClusterID: false,
   neitherHasClusterID: false,
   hasOrphanedEntries: false,
@@ -37,6 +39,9 @@ it('excuses only the cluster mismatch of a server from before a recovery', () =>
 it.each([
   [{}, null],
   [{ onlyOneHasClusterID: true }, 'no-cluster-id'],
+  [{ onlyOneHasClusterID: true, hasGoServers: false }, null],
+  [{ onlyOneHasClusterID: true, hasGoServers: false, isAfterRecovery: true }, 'no-cluster-id'],
+  [{ neitherHasClusterID: true, hasOrphanedEntries: true, hasGoServers: false }, null],
   [{ neitherHasClusterID: true }, null],
   [{ hasOrphanedEntries: true }, null],
   [{ neitherHasClusterID: true, hasOrphanedEntries: true }, 'interrupted-join'],

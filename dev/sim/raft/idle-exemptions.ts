@@ -25,6 +25,10 @@ export function exemptionForLoss(
 
 /** What the simulator knows about the data of a server that is being added. */
 interface Newcomer {
+  /** True if the run has Go servers, which send a joiner entries without recording the join. */
+  readonly hasGoServers: boolean;
+  /** True after a recovery, when a delayed request from the old cluster can bring entries. */
+  readonly isAfterRecovery: boolean;
   /** True if either the leader or the server has a cluster ID, but not both. */
   readonly onlyOneHasClusterID: boolean;
   /** True if neither has a cluster ID. */
@@ -40,8 +44,9 @@ export function exemptionForRefusal(error: Error | null, newcomer: Newcomer): Ex
   if (error === null || !hasCode(error, 'ERR_SERVER_NOT_READY')) return null;
   const { onlyOneHasClusterID, neitherHasClusterID, hasOrphanedEntries, oldClusterID } = newcomer;
   if (/expected an empty server|reset DIR/.test(error.message)) {
-    if (onlyOneHasClusterID) return 'no-cluster-id';
-    if (neitherHasClusterID && hasOrphanedEntries) return 'interrupted-join';
+    const { hasGoServers, isAfterRecovery } = newcomer;
+    if (onlyOneHasClusterID && (hasGoServers || isAfterRecovery)) return 'no-cluster-id';
+    if (hasGoServers && neitherHasClusterID && hasOrphanedEntries) return 'interrupted-join';
   }
   if (oldClusterID === null) return null;
   // Only the text of the server's ERR_CLUSTER_MISMATCH reaches the leader.

@@ -146,6 +146,7 @@ export class IdleOperator {
   }
 
   async #add(node: SimNode): Promise<void> {
+    const { exemptions } = node.world.checker.facts;
     let leaderHasID = false;
     let nodeHasID = false;
     let disruptors: SimNode[] = [];
@@ -163,11 +164,15 @@ export class IdleOperator {
       isDone: (error) => {
         disruptors = this.#disruptorsOf(node, error);
         const isUnrecorded = !leaderHasID && !nodeHasID && this.#hasUnrecordedData(node, error);
+        if (disruptors.length > 0) exemptions.add('raised-term');
+        if (isUnrecorded) exemptions.add('unrecorded-join');
         mustReplace = disruptors.length > 0 || isUnrecorded;
         return error === null || mustReplace;
       },
       exemptionFor: (error) =>
         exemptionForRefusal(error, {
+          hasGoServers: node.world.profile.oldNodes,
+          isAfterRecovery: this.#recoveries.hasBegun,
           onlyOneHasClusterID: leaderHasID !== nodeHasID,
           neitherHasClusterID: !leaderHasID && !nodeHasID,
           hasOrphanedEntries: hasOrphanedEntries(node),

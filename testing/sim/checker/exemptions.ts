@@ -16,9 +16,9 @@ export type Exemption =
    */
   | 'installing-snapshot'
   /**
-   * Neither the leader nor a new server has a cluster ID, and `addVoter` refuses the server because
-   * an earlier join left it with entries that were never committed. They look like another
-   * cluster's. Former members must still be accepted.
+   * In a run with Go servers, neither the leader nor a new server has a cluster ID, and `addVoter`
+   * refuses the server because an earlier join left it with entries that were never committed. They
+   * look like another cluster's.
    */
   | 'interrupted-join'
   /**
@@ -27,8 +27,8 @@ export type Exemption =
    */
   | 'interrupted-restore'
   /**
-   * A member has no cluster ID in a run with Go servers, or `addVoter` refuses data when exactly
-   * one of the leader and the server has a cluster ID.
+   * A member has no cluster ID in a run with Go servers. Or, in such a run or after a recovery,
+   * `addVoter` refuses data when exactly one of the leader and the server has a cluster ID.
    */
   | 'no-cluster-id'
   /**
@@ -41,6 +41,11 @@ export type Exemption =
    * quorum.
    */
   | 'quorum-lost'
+  /**
+   * `addVoter` refuses an empty server whose term a removed server has raised. The operator stops
+   * the removed servers and replaces the new one, which must then be accepted.
+   */
+  | 'raised-term'
   /**
    * A restore cannot be repeated, because it was interrupted on half of the voters. The liveness
    * checks are skipped.
@@ -63,7 +68,12 @@ export type Exemption =
   /** A client's last membership change removes or demotes the target of a final transfer. */
   | 'target-not-voter'
   /** Only the leader keeps an interrupted restore, because it had to store the snapshot first. */
-  | 'unreadable-sink';
+  | 'unreadable-sink'
+  /**
+   * In a run with Go servers, `addVoter` refuses a server that is not empty, and neither side has a
+   * cluster ID. The operator replaces the server, which must then be accepted.
+   */
+  | 'unrecorded-join';
 
 /** Counts the exemptions of a run or a search, to reveal a check that is rarely enforced. */
 export class ExemptionCounts {
