@@ -44,6 +44,7 @@ interface ReportedState {
   /** The known leader's address, or an empty string. */
   leader: string;
   emptiedVoters: readonly string[];
+  isNew: boolean;
 }
 
 /** The nodes' settings. */
@@ -71,6 +72,7 @@ const INITIAL_STATE: ReportedState = {
   lastContactMs: null,
   leader: '',
   emptiedVoters: [],
+  isNew: false,
 };
 
 /** Three passive nodes, driven by a scenario and observed by the checker. */
@@ -95,7 +97,11 @@ export class CheckerFixture {
         appliedIndex: () => reported.applied,
         leader: () => reported.leader,
         stats: () => ({}),
-        status: () => ({ ...EMPTY_STATUS, emptiedVoters: reported.emptiedVoters }),
+        status: () => ({
+          ...EMPTY_STATUS,
+          emptiedVoters: reported.emptiedVoters,
+          isNew: reported.isNew,
+        }),
         getConfiguration: () => new KnownConfiguration(reported.servers, reported.serversAt),
       };
       const node = {

@@ -34,6 +34,20 @@ function listB(fixture: CheckerFixture): AppendEntriesRequest {
   return request;
 }
 
+/** Reports `b` as emptied at entry 1. The others commit up to entry 3, and `a` sends `b` that index. */
+function emptyB(fixture: CheckerFixture): void {
+  fixture.elect(1);
+  fixture.step('a', { commit: 1 });
+  fixture.checker.emptied(fixture.node('b'));
+  fixture.step('b', { isNew: true });
+  for (const id of ['a', 'c']) fixture.store(id, noop(2, 1), entry(3, 1));
+  fixture.acknowledge('c', 1, 3);
+  fixture.step('a', { commit: 3, last: 3 });
+  const position = { prevLogEntry: 3, prevLogTerm: 1, leaderCommitIndex: 3 };
+  const request = new AppendEntriesRequest({ rpcHeader: header('a'), term: 1, ...position });
+  fixture.checker.requestSent('sim:a', 'sim:b', request);
+}
+
 /** Elects `a`, which appends the removal of `c`. */
 function removeC(fixture: CheckerFixture): void {
   fixture.elect(1);
@@ -100,6 +114,42 @@ const scenarios: Scenarios = {
       fixture.step('a', { emptiedVoters: ['b'] });
     },
   ),
+
+  'rejects waitForApplied on an emptied voter that is still catching up': breaks(
+    'ready-only-after-readmission',
+    (fixture) => {
+      emptyB(fixture);
+      fixture.store('b', noop(2, 1));
+      fixture.checker.waited(fixture.node('b'));
+    },
+  ),
+
+  'rejects the status of an emptied voter whose last entries are not durable': breaks(
+    'ready-only-after-readmission',
+    (fixture) => {
+      emptyB(fixture);
+      fixture.issue('b', { kind: 'store', logs: [noop(2, 1), entry(3, 1)] });
+      fixture.step('b', { isNew: false });
+    },
+  ),
+
+  'rejects an emptied voter that is marked after it has looked ready': breaks(
+    'ready-only-after-readmission',
+    (fixture) => {
+      emptyB(fixture);
+      fixture.snapshot('b', 3, 1);
+      fixture.checker.waited(fixture.node('b'));
+      const beat = new AppendEntriesRequest({ term: 1, rpcHeader: header('a') });
+      fixture.checker.replySent('sim:b', 'sim:a', beat, markedReply);
+    },
+  ),
+
+  'accepts an emptied voter that looks ready once it has caught up': passes((fixture) => {
+    emptyB(fixture);
+    fixture.store('b', noop(2, 1), entry(3, 1));
+    fixture.checker.waited(fixture.node('b'));
+    fixture.step('b', { isNew: false });
+  }),
 
   'rejects members with different cluster IDs': breaks('one-cluster-id', (fixture) => {
     for (const id of ['a', 'b']) {

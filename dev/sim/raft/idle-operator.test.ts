@@ -5,6 +5,7 @@ import { drawProfile } from '../../../testing/sim/world/profile.ts';
 import { newRaftCluster } from '../../../testing/sim/world/raft-program.ts';
 import { newWorld } from '../../../testing/sim/world/world.ts';
 import { IdleOperator } from './idle-operator.ts';
+import { ObservedVoters } from './operator/observed-voters.ts';
 import { Recoveries } from './operator/recoveries.ts';
 import { Replacements } from './operator/replacements.ts';
 
@@ -27,7 +28,8 @@ async function countAttempts(indexes: readonly number[], success = false): Promi
       world.checker.replySent(address, 'sim:leader', request, reply);
   };
   const timing = { electionTimeoutMs: 100, sleep, waitFor: async () => false, progress: () => 0 };
-  await new IdleOperator(cluster, new Recoveries(), new Replacements('never'), timing).check();
+  const replacements = new Replacements('never', new ObservedVoters(world.checker));
+  await new IdleOperator(cluster, new Recoveries(), replacements, timing).check();
   expect(world.checker.violation?.invariant).toBe('liveness');
   return attempts;
 }

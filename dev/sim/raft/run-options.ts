@@ -38,6 +38,8 @@ export interface SimulationOptions {
   readonly hasStreamFaults?: boolean;
   /** Whether an operator resizes, restores and recovers the cluster, and replaces disks. */
   readonly hasOperator?: boolean;
+  /** Whether the operator only empties one voter after another. Requires `reusesIDs`. */
+  readonly isRollout?: boolean;
   /** Whether the cluster has no ID until it is recovered. Requires a single initial voter. */
   readonly isMigrated?: boolean;
   /** When the operator brings emptied servers back under their old IDs. Default: never. */

@@ -37,6 +37,7 @@ import { drawHasStreamFaults, StreamFaults } from './congestion/stream-faults.ts
 import { IdleOperator } from './idle-operator.ts';
 import { Neighbors } from './neighbors.ts';
 import { compactBootstrapEntry } from './operator/migration.ts';
+import { ObservedVoters } from './operator/observed-voters.ts';
 import { Operator } from './operator/operator.ts';
 import { drawOperatorRun, hasOperator, operatorFaultTiming } from './operator/operator-runs.ts';
 import { Recoveries } from './operator/recoveries.ts';
@@ -84,6 +85,7 @@ class Simulation {
   readonly #threads: FSMThreads;
   readonly #proxies: ScribblingProxies;
   readonly #recoveries = new Recoveries();
+  readonly #observed: ObservedVoters;
   readonly #replacements: Replacements;
   readonly #workload: Workload;
   readonly #streamFaults: StreamFaults | null;
@@ -118,7 +120,8 @@ class Simulation {
     this.#neighbors = profile.neighbors > 0 ? new Neighbors(world) : null;
     this.#durable = new DurableNodes(world, options.durableShare ?? 0);
     this.#builders = new SnapshotBuilders(world, options.builderShare ?? 0);
-    this.#replacements = new Replacements(options.reusesIDs ?? 'never');
+    this.#observed = new ObservedVoters(world.checker);
+    this.#replacements = new Replacements(options.reusesIDs ?? 'never', this.#observed);
     this.#cluster = newRaftCluster(world, undefined, this.#prepare);
     this.#threads = new FSMThreads(this.#cluster, options.threadShare ?? 0);
     this.#proxies = new ScribblingProxies(world, options.proxyShare ?? 0);
@@ -157,7 +160,15 @@ class Simulation {
   #startOperator(): void {
     const random = this.#cluster.world.randomFor('operator');
     const { calls } = this.#workload;
-    new Operator(this.#cluster, random, this.#recoveries, this.#replacements, calls).start();
+    this.#observed.start();
+    const operator = new Operator(
+      this.#cluster,
+      random,
+      this.#recoveries,
+      this.#replacements,
+      calls,
+    );
+    operator.start(this.#options.isRollout ?? false);
   }
 
   async run(): Promise<SimulationResult> {
@@ -287,6 +298,17 @@ class Simulation {
     const checks = [() => operator.check(), () => this.#checkConvergence()];
     if (this.#cluster.world.randomFor('liveness').next() < 0.5) checks.reverse();
     for (const check of checks) await check();
+    if (this.#options.hasOperator) await this.#checkVotersAreKnown();
+  }
+
+  /** Checks that the operator could now empty any voter under its old ID. */
+  async #checkVotersAreKnown(): Promise<void> {
+    const { nodes, world } = this.#cluster;
+    if (world.profile.oldNodes) return;
+    await this.#until(() => this.#observed.findUnknown(nodes) === null, this.#progressLimitMs());
+    const unknown = this.#observed.findUnknown(nodes);
+    if (unknown !== null) this.#checker.violated('voters-are-known', unknown);
+    for (const node of nodes) this.#observed.checkRecord(node);
   }
 
   /** Checks that the cluster elects a leader, commits a new command and converges. */

@@ -71,6 +71,10 @@ export interface Watcher {
   restoreCalled?(contents: ReadonlyMap<string, string>, result: Promise<Error | null>): void;
   /** An operator is recovering the cluster from one server. All others have been emptied. */
   recovering?(survivor: NodeView): void;
+  /** A voter has lost its disk and keeps its ID. Every other server can recognize the loss. */
+  emptied?(node: NodeView): void;
+  /** `waitForApplied` succeeded with a read index that the leader returned. */
+  waited?(node: NodeView): void;
   /** A recovery applied an entry, which may not have been committed, resulting in `state`. */
   replayed?(state: FSMState): void;
   /** A client started a call. */
@@ -319,6 +323,16 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   recovering(node: NodeView, recovery: ConfigurationFact): void {
     this.facts.recordRecovery(node, recovery);
     for (const handler of this.#handlersFor('recovering')) handler(node);
+  }
+
+  /** A voter has lost its disk, and the rule for emptied voters covers it. */
+  emptied(node: NodeView): void {
+    for (const handler of this.#handlersFor('emptied')) handler(node);
+  }
+
+  /** A node's `waitForApplied` succeeded with a read index from the leader. */
+  waited(node: NodeView): void {
+    for (const handler of this.#handlersFor('waited')) handler(node);
   }
 
   /** A recovery applied an entry. */

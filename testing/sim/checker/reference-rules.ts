@@ -90,6 +90,14 @@ export function endOf(disk: DiskImage): LogEnd {
   return { index, term: disk.entry(index)?.term ?? 0 };
 }
 
+/** Returns whether a request ends in its leader's term, and reaches the leader's commit index. */
+export function catchesUp(request: RPCRequest): request is AppendEntriesRequest {
+  if (request.kind !== 'AppendEntriesRequest') return false;
+  const { term, prevLogEntry, prevLogTerm, entries, leaderCommitIndex } = request;
+  const last = entries?.at(-1) ?? { index: prevLogEntry, term: prevLogTerm };
+  return last.index > 0 && last.term === term && last.index >= leaderCommitIndex;
+}
+
 /** Returns whether a request carries no entries, consistency check or commit index. */
 export function isHeartbeat(request: RPCRequest): request is AppendEntriesRequest {
   if (request.kind !== 'AppendEntriesRequest' || request.leaderCommitIndex > 0) return false;

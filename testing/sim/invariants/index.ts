@@ -45,6 +45,7 @@ import { oneClusterID } from './membership/one-cluster-id.ts';
 import { oneServerAtATime } from './membership/one-server-at-a-time.ts';
 import { oneUncommittedConfiguration } from './membership/one-uncommitted-configuration.ts';
 import { ownRequestsRejected } from './membership/own-requests-rejected.ts';
+import { readyOnlyAfterReadmission } from './membership/ready-only-after-readmission.ts';
 import { removedLeadersStepDown } from './membership/removed-leaders-step-down.ts';
 import { failedRestoresHaveNoEffect } from './snapshot/failed-restores-have-no-effect.ts';
 import { logAgreesWithSnapshot } from './snapshot/log-agrees-with-snapshot.ts';
@@ -136,4 +137,5 @@ export const invariants: readonly Invariant[] = [
   restoresAreConfirmed,
   noCampaignWhileReplaying,
   intactServersCount,
+  readyOnlyAfterReadmission,
 ];

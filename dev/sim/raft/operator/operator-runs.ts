@@ -17,6 +17,8 @@ import type { SimulationOptions } from '../run-options.ts';
 const OPERATOR_FRACTION = 0.15;
 /** Fraction of the runs with an operator whose cluster has no ID. */
 const MIGRATED_FRACTION = 0.3;
+/** Fraction of the other runs with an operator that are a rollout. */
+const ROLLOUT_FRACTION = 0.25;
 /** Fraction of the runs with an operator in which emptied servers keep their IDs. */
 const REUSE_FRACTION = 0.6;
 /** Long enough for several procedures, each of which may need an election. */
@@ -81,8 +83,18 @@ export function migratedRun(seed: number): SimulationOptions {
   return { ...run, isMigrated: true, profile };
 }
 
+/** Like {@link operatorRun}, but the operator empties one voter after another under steady writes. */
+export function rolloutRun(seed: number): SimulationOptions {
+  const run = operatorRun(seed);
+  const nodes = oneOf(randomStreams(seed)('rollout run'), [3, 3, 4, 5]);
+  const profile = { ...run.profile, nodes, spares: 0, oldNodes: false, proposalsPerSecond: 60 };
+  return { ...run, isRollout: true, reusesIDs: 'if-known', faultIntervalMs: 600, profile };
+}
+
 /** Returns the options of an unconstrained run that has an operator. */
 export function drawOperatorRun(seed: number): SimulationOptions {
   const isMigrated = randomStreams(seed)('is migrated').next() < MIGRATED_FRACTION;
-  return isMigrated ? migratedRun(seed) : operatorRun(seed);
+  if (isMigrated) return migratedRun(seed);
+  const isRollout = randomStreams(seed)('is rollout').next() < ROLLOUT_FRACTION;
+  return isRollout ? rolloutRun(seed) : operatorRun(seed);
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { describeFailure, runSimulation } from '../simulator.ts';
-import { migratedRun, operatorRun } from './operator-runs.ts';
+import { migratedRun, operatorRun, rolloutRun } from './operator-runs.ts';
 
 /** Trace lines that show a procedure, or a fault that is aimed at one. */
 const EXPECTED = [
@@ -43,6 +43,25 @@ it('maintains a cluster that has no cluster ID', async () => {
     const result = await runSimulation(migratedRun(seed));
     expect(result.violation, describeFailure(result)).toBeNull();
   }
+});
+
+it.each([
+  { by: 'entries', snapshotThreshold: 1_000_000, trailingLogs: 1_000_000 },
+  { by: 'snapshot', snapshotThreshold: 1, trailingLogs: 0 },
+])('empties one voter after another, and each catches up by $by', async ({ by, ...settings }) => {
+  const run = rolloutRun(1);
+  const profile = {
+    ...run.profile,
+    ...CHEAP_CLUSTER,
+    ...settings,
+    spares: 0,
+    snapshotIntervalMs: 100,
+  };
+  const result = await runSimulation({ ...run, faults: [], profile, traceLines: 100_000 });
+  expect(result.violation, describeFailure(result)).toBeNull();
+  const count = (text: string) => result.trace.filter((line) => line.includes(text)).length;
+  expect(count('the operator rolls out')).toBeGreaterThan(2);
+  expect(count('sends snapshot-reply') > 0).toBe(by === 'snapshot');
 });
 
 it('reports lost writes if emptied Go servers keep their IDs, and none without Go servers', async () => {

@@ -10,7 +10,7 @@ import { type Calls, UNLIMITED } from '../clients/calls.ts';
 import { newUserState } from '../clients/user-restore.ts';
 import { Joins } from './joins.ts';
 import { findSurvivor, type Recoveries } from './recoveries.ts';
-import { canLose, type Replacements } from './replacements.ts';
+import type { Replacements } from './replacements.ts';
 
 /** A procedure in progress. It yields the number of milliseconds to wait before its next step. */
 type Steps<Result = void> = Generator<number, Result, void>;
@@ -52,8 +52,8 @@ export class Operator {
   }
 
   /** Starts working. The operator stops with the faults, even in the middle of a procedure. */
-  start(): void {
-    const steps = this.#work();
+  start(isRollout: boolean): void {
+    const steps = isRollout ? this.#rollOut() : this.#work();
     const resume = (): void => this.#cluster.later(steps.next().value, resume);
     resume();
   }
@@ -75,6 +75,20 @@ export class Operator {
       yield randomInteger(random, 1, oneOf(random, [10, 100, 300]));
       if (this.#cluster.newestLeader() === undefined) continue;
       yield* oneOf(random, [this.#grow, this.#replace, this.#loseDisk, ...enabled]).call(this);
+    }
+  }
+
+  /** Empties one voter after another under its old ID, and waits only until each looks ready. */
+  *#rollOut(): Steps<never> {
+    const cluster = this.#cluster;
+    for (;;) {
+      yield POLL_MS;
+      const node = yield* this.#dispensableVoter();
+      if (node === undefined || !this.#replacements.keepsID(cluster, node)) continue;
+      this.#note(`rolls out ${node.id}`);
+      this.#replacements.replace(cluster, node).start();
+      const looksReady = this.#replacements.watchReturn(cluster, node);
+      while (!looksReady()) yield POLL_MS;
     }
   }
 
@@ -109,6 +123,7 @@ export class Operator {
     if (node === undefined) return;
     this.#note(`loses the disk of voter ${node.id}`);
     const replacement = this.#replaceDisk(node);
+    if (replacement === node) this.#replacements.watchReturn(this.#cluster, node);
     yield randomInteger(this.#random, 1, MAX_DOWN_MS);
     // Under its old ID, it needs no operator.
     if (replacement === node && this.#random.next() < 0.7) return;
@@ -119,7 +134,9 @@ export class Operator {
   /** Picks a voter that the cluster can do without, after growing the cluster if it is too small. */
   *#dispensableVoter(): Steps<SimNode | undefined> {
     if (this.#serversThat(isVoter).length < 3) yield* this.#grow();
-    const voters = this.#serversThat(isVoter).filter((node) => canLose(this.#cluster, node));
+    const voters = this.#serversThat(isVoter).filter((node) =>
+      this.#replacements.canLose(this.#cluster, node),
+    );
     return oneOf(this.#random, voters);
   }
 

@@ -1,68 +1,25 @@
 import { bootstrapCluster, hasExistingState } from '../../../../raft/bootstrap.ts';
 import { Configuration } from '../../../../raft/configuration.ts';
-import {
-  KNOWN_SERVERS,
-  type KnownServers,
-} from '../../../../raft/core/membership/known-servers.ts';
-import { parseRecord } from '../../../../raft/ports/stable.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import { loadOrRecordServerID } from '../../../../raft/server-id.ts';
 import { endOf, hasMajority, isVoter } from '../../../../testing/sim/checker/reference-rules.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import type { ObservedVoters } from './observed-voters.ts';
+import { probeReadiness } from './readiness-probe.ts';
 
-function knownServersOf({ stableDisk }: SimNode): KnownServers | null {
-  const bytes = stableDisk.durable.bytes(KNOWN_SERVERS.name);
-  return bytes?.length ? parseRecord(KNOWN_SERVERS, bytes) : null;
-}
-
-/** True until a server that started empty has caught up, or has been readmitted. */
-const isNew = (node: SimNode): boolean =>
-  knownServersOf(node)?.isNew ?? !node.world.profile.oldNodes;
-
-/**
- * True if the rule for emptied voters covers `node`: every server that takes it for a voter has
- * heard that it had data, and none of them is running Go.
- */
-function isKnownToAll({ nodes, world }: SupervisedCluster, node: SimNode): boolean {
+/** Returns the other servers that take `node` for a voter, or will once they have caught up. */
+function witnessesOf({ nodes, world }: SupervisedCluster, node: SimNode): SimNode[] {
   const { facts } = world.checker;
   const takesForVoter = (other: SimNode): boolean =>
     facts.configurationsOf(other).some(({ configuration }) => isVoter(configuration, node.id));
   const members = facts.committedConfiguration(facts.committedUpTo);
-  // A server that lags will learn of the vote later.
-  const others = nodes.filter(
+  return nodes.filter(
     (other) =>
       other !== node &&
       (takesForVoter(other) ||
         (members !== undefined && isVoter(members, node.id) && isVoter(members, other.id))),
   );
-  return (
-    !world.profile.oldNodes &&
-    others.every((other) => knownServersOf(other)?.voters.includes(node.id))
-  );
-}
-
-/**
- * True if the cluster still has a quorum without `node`: no membership change is in progress, and
- * the other intact servers that have stored the current configuration are a majority of its voters.
- */
-export function canLose(cluster: SupervisedCluster, node: SimNode): boolean {
-  const { facts } = cluster.world.checker;
-  const raft = cluster.newestLeader()?.raft;
-  if (!raft) return false;
-  const current = raft.getConfiguration();
-  const index = current.index();
-  const latestIndexOf = (one: SimNode): number => facts.configurationsOf(one)[0]?.index ?? 0;
-  if (index > raft.commitIndex()) return false;
-  if (cluster.nodes.some((one) => latestIndexOf(one) > index)) return false;
-  const others = cluster.nodes.filter(
-    (one) =>
-      one !== node &&
-      !isNew(one) &&
-      latestIndexOf(one) === index &&
-      endOf(one.disk.durable).index >= index,
-  );
-  return hasMajority(current.configuration(), (id) => others.some((one) => one.id === id));
 }
 
 /** When an emptied server keeps its ID. Only `always` is unsafe. */
@@ -71,21 +28,46 @@ export type IDReuse = 'never' | 'if-known' | 'always';
 /** Replaces a server that has lost its data with an empty one. */
 export class Replacements {
   readonly #reuse: IDReuse;
+  readonly #observed: ObservedVoters;
   #hasReplaced = false;
   /** An emptied server that bootstraps again with the initial voters, as most Go services do. */
   #bootstrap: { readonly node: SimNode; readonly configuration: Configuration } | null = null;
   /** The two parts of each replacement's ID. */
   readonly #ids = new Map<SimNode, { readonly name: string; readonly suffix: string }>();
 
-  constructor(reuse: IDReuse) {
+  constructor(reuse: IDReuse, observed: ObservedVoters) {
     this.#reuse = reuse;
+    this.#observed = observed;
+  }
+
+  /**
+   * True if the cluster still has a quorum without `node`: no membership change is in progress, and
+   * the other intact servers that have stored the current configuration are a majority of its voters.
+   */
+  canLose(cluster: SupervisedCluster, node: SimNode): boolean {
+    const { facts } = cluster.world.checker;
+    const raft = cluster.newestLeader()?.raft;
+    if (!raft) return false;
+    const current = raft.getConfiguration();
+    const index = current.index();
+    const latestIndexOf = (one: SimNode): number => facts.configurationsOf(one)[0]?.index ?? 0;
+    if (index > raft.commitIndex()) return false;
+    if (cluster.nodes.some((one) => latestIndexOf(one) > index)) return false;
+    const others = cluster.nodes.filter(
+      (one) =>
+        one !== node &&
+        this.#observed.hasCaughtUp(one) &&
+        latestIndexOf(one) === index &&
+        endOf(one.disk.durable).index >= index,
+    );
+    return hasMajority(current.configuration(), (id) => others.some((one) => one.id === id));
   }
 
   /** Destroys a server's data. Returns the server that takes its place, without starting it. */
   replace(cluster: SupervisedCluster, old: SimNode): SimNode {
     const isFirst = !this.#hasReplaced;
     this.#hasReplaced = true;
-    if (this.#keepsID(cluster, old)) {
+    if (this.keepsID(cluster, old)) {
       old.wipe('kill');
       if (isFirst) this.#planBootstrap(old);
       return old;
@@ -103,12 +85,26 @@ export class Replacements {
     return node;
   }
 
-  #keepsID(cluster: SupervisedCluster, old: SimNode): boolean {
+  /** True if a server that is emptied now would keep its ID. */
+  keepsID(cluster: SupervisedCluster, old: SimNode): boolean {
     if (this.#reuse !== 'if-known') return this.#reuse === 'always';
     // A second empty server could elect one that has bootstrapped again.
-    if (this.#bootstrap !== null && isNew(this.#bootstrap.node)) return false;
+    if (this.#bootstrap !== null && !this.#observed.hasCaughtUp(this.#bootstrap.node)) return false;
     this.#bootstrap = null;
-    return isKnownToAll(cluster, old);
+    // The rule for emptied voters covers neither Go servers nor those that have not been told.
+    if (cluster.world.profile.oldNodes) return false;
+    const witnesses = witnessesOf(cluster, old);
+    for (const witness of witnesses) this.#observed.checkRecord(witness);
+    return witnesses.every((witness) => this.#observed.knows(witness, old.id));
+  }
+
+  /**
+   * Checks that a voter which was emptied under its old ID does not look ready too early. Returns a
+   * function that tells whether it looks ready.
+   */
+  watchReturn(cluster: SupervisedCluster, node: SimNode): () => boolean {
+    if (this.#reuse === 'if-known') cluster.world.checker.emptied(node);
+    return probeReadiness(cluster, node, node.newRandom());
   }
 
   #planBootstrap(node: SimNode): void {
