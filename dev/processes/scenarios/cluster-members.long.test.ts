@@ -1,11 +1,6 @@
 // Takes writes and linearizable reads through `quorate/cluster` on every server, during faults.
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import {
-  checkLinearizable,
-  type KeyValueOperation,
-  keyValueModel,
-} from '../../../testing/check/index.ts';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
 import { MemberClients } from './member-clients.ts';
@@ -120,18 +115,6 @@ async function expectRunningVoters(cluster: ProcessCluster): Promise<void> {
   expect(new Set(Object(servers))).toEqual(new Set(cluster.running().map(voterOf)));
 }
 
-/**
- * Gives a write in doubt the result that the final state implies, or drops it if it never happened.
- * Both make the check stricter, and spare it from trying every order of such writes.
- */
-function settle(operation: KeyValueOperation, values: ReadonlyMap<string, string>) {
-  const { input, result } = operation;
-  if (result !== null || input.op !== 'append') return operation;
-  const tokens = values.get(input.key)?.split(/(?<=;)/) ?? [];
-  const output = tokens.slice(0, tokens.indexOf(input.value) + 1).join('');
-  return output === '' ? [] : { ...operation, result: { at: performance.now(), output } };
-}
-
 it('stays linearizable, and applies no write that it refused', async () => {
   const cluster = await ProcessCluster.make(IDS.map(specOf), true);
   const clients = new MemberClients(cluster);
@@ -157,19 +140,5 @@ it('stays linearizable, and applies no write that it refused', async () => {
 
   await cluster.waitForConvergence();
   const { data } = await cluster.requestLeader('dump', {});
-  const values = new Map<string, string>(Object.entries(Object(data)));
-  const stored = [...values.values()].join('').split(/(?<=;)/);
-  const isStored = new Set(stored);
-  expect(stored).toHaveLength(isStored.size);
-  expect(clients.tokens('applied').filter((token) => !isStored.has(token))).toEqual([]);
-  expect(clients.tokens('not-applied').filter((token) => isStored.has(token))).toEqual([]);
-  const history = clients.history.flatMap((operation) => settle(operation, values));
-  expect(checkLinearizable(history, keyValueModel)).toEqual({
-    result: 'linearizable',
-    message: '',
-  });
-  const counts = (['applied', 'not-applied', 'unknown'] as const).map(
-    (outcome) => `${clients.tokens(outcome).length} ${outcome}`,
-  );
-  console.log(`Checked ${history.length} operations. Writes: ${counts.join(', ')}.`);
+  clients.expectLinearizable(new Map(Object.entries(Object(data))));
 });

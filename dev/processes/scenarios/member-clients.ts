@@ -1,5 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KeyValueInput, KeyValueOperation } from '../../../testing/check/index.ts';
+import { expect } from 'vitest';
+import {
+  checkLinearizable,
+  type KeyValueInput,
+  type KeyValueOperation,
+  keyValueModel,
+} from '../../../testing/check/index.ts';
 import type { ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
 import { outputOf } from '../faults/clients.ts';
@@ -10,19 +16,33 @@ const PAUSE_MS = 10;
 const WRITES_PER_KEY = 30;
 const CLIENTS = ['append', 'append', 'append', 'get', 'get'] as const;
 
+type Servers = Pick<ProcessCluster, 'running' | 'request'>;
+
+/**
+ * Gives a write in doubt the result that the final state implies, or drops it if it never happened.
+ * Both make the check stricter, and spare it from trying every order of such writes.
+ */
+function settle(operation: KeyValueOperation, values: ReadonlyMap<string, string>) {
+  const { input, result } = operation;
+  if (result !== null || input.op !== 'append') return operation;
+  const tokens = values.get(input.key)?.split(/(?<=;)/) ?? [];
+  const output = tokens.slice(0, tokens.indexOf(input.value) + 1).join('');
+  return output === '' ? [] : { ...operation, result: { at: performance.now(), output } };
+}
+
 /** Clients that stay with one `--cluster` peer each, whatever its role, and append unique tokens. */
 export class MemberClients {
   readonly history: KeyValueOperation[] = [];
   /** The outcome that was reported for each token. */
   readonly outcomes = new Map<string, unknown>();
-  readonly #cluster: ProcessCluster;
+  readonly #cluster: Servers;
   /** How many operations of each kind have succeeded on each server. */
   readonly #successes = new Map<string, number>();
   #loops: Promise<void>[] = [];
   #writes = 0;
   #isStopped = false;
 
-  constructor(cluster: ProcessCluster) {
+  constructor(cluster: Servers) {
     this.#cluster = cluster;
   }
 
@@ -49,6 +69,24 @@ export class MemberClients {
   /** Returns the tokens that were reported with an outcome. */
   tokens(outcome: 'applied' | 'not-applied' | 'unknown'): string[] {
     return [...this.outcomes.keys()].filter((token) => this.outcomes.get(token) === outcome);
+  }
+
+  /** Checks the history, and each write's reported outcome, against the final state. */
+  expectLinearizable(values: ReadonlyMap<string, string>): void {
+    const stored = [...values.values()].join('').split(/(?<=;)/);
+    const isStored = new Set(stored);
+    expect(stored).toHaveLength(isStored.size);
+    expect(this.tokens('applied').filter((token) => !isStored.has(token))).toEqual([]);
+    expect(this.tokens('not-applied').filter((token) => isStored.has(token))).toEqual([]);
+    const history = this.history.flatMap((operation) => settle(operation, values));
+    expect(checkLinearizable(history, keyValueModel)).toEqual({
+      result: 'linearizable',
+      message: '',
+    });
+    const counts = (['applied', 'not-applied', 'unknown'] as const).map(
+      (outcome) => `${this.tokens(outcome).length} ${outcome}`,
+    );
+    console.log(`Checked ${history.length} operations. Writes: ${counts.join(', ')}.`);
   }
 
   async #run(id: string, op: (typeof CLIENTS)[number]): Promise<void> {
