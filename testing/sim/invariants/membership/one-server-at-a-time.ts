@@ -1,4 +1,4 @@
-import { type Configuration, isSameConfiguration } from '../../../../raft/configuration.ts';
+import type { Configuration } from '../../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../../raft/ports/log.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
@@ -9,6 +9,10 @@ import { isVoter, voterIDs } from '../../checker/reference-rules.ts';
 function votersThatDiffer(one: Configuration, other: Configuration): number {
   const left = voterIDs(one).filter((id) => !isVoter(other, id));
   return left.length + voterIDs(other).filter((id) => !isVoter(one, id)).length;
+}
+
+function describe({ servers }: Configuration): string {
+  return JSON.stringify(servers.map(({ id, address, suffrage }) => [id, address, suffrage]));
 }
 
 function isSoleVoter(configuration: Configuration, node: NodeView): boolean {
@@ -42,7 +46,7 @@ export const oneServerAtATime: Invariant = {
       const after = decodeConfiguration(data);
       // After a restore or a recovery, a leader repeats its configuration, which is not a change.
       const followsNoop = facts.entry(index - 1, term)?.type === LogType.LogNoop;
-      if (followsNoop && isSameConfiguration(before, after)) return;
+      if (followsNoop && describe(before) === describe(after)) return;
       const count = votersThatDiffer(before, after);
       if (count > 1) violated(`${node.id} changed ${count} voters at index ${index}`);
       if (facts.leaderOf(term) !== node.id || ledAlone.has(term)) return;

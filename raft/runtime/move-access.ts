@@ -1,12 +1,12 @@
 /** Lets `quorate/cluster` move a node's members; see `core/membership/moves.ts`. */
 
-import { ConfigurationChangeCommand, type ServerAddress, type ServerID } from './configuration.ts';
-import { isMoveUnfinished } from './core/membership/moves.ts';
-import { judgeRoll, offerRoll, type RollVerdict } from './core/membership/roster.ts';
-import type { Roll } from './core/replication/peer-addresses.ts';
-import type { IndexFuture } from './future.ts';
-import type { PeerName } from './ports/transport.ts';
-import type { NodeRunner } from './runtime/node-runner.ts';
+import { ConfigurationChangeCommand, type ServerAddress, type ServerID } from '../configuration.ts';
+import { isMoveUnfinished } from '../core/membership/moves.ts';
+import { judgeRoll, offerRoll, type RollVerdict } from '../core/membership/roster.ts';
+import type { Roll } from '../core/replication/peer-addresses.ts';
+import type { IndexFuture } from '../future.ts';
+import type { PeerName } from '../ports/transport.ts';
+import type { NodeRunner } from './node-runner.ts';
 
 /** A node's part in changes of address. */
 export interface MoveAccess {
