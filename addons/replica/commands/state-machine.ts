@@ -48,7 +48,9 @@ export interface StateMachine {
   ): MaybePromise<readonly unknown[]>;
   /**
    * Returns the current state as a sequence of items. All items are encoded into memory before the
-   * next command is applied, so a generator must not wait for a command.
+   * next command is applied, so a generator must not wait for a command. An object that occurs twice
+   * in one item is restored as one object, unless it is frozen or `immutableItems` applies. An object
+   * in two items is restored as two.
    *
    * @param version the active version; code at that version must be able to restore the items
    */
