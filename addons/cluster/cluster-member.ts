@@ -68,7 +68,7 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
    *   `ERR_INVALID_COMMAND`
    * - unknown: `ERR_OUTCOME_UNKNOWN`
    * - applied: `ERR_NOT_CLONEABLE`, if the response cannot be encoded, exceeds about 2 MiB, or
-   *   would make the leader hold more than 256 MiB of responses for its followers
+   *   would make the leader hold more than 1 GiB of responses for its followers
    */
   apply(command: Uint8Array | null, timeout?: Timeout): ApplyFuture;
 

@@ -18,8 +18,11 @@ import {
 } from './requests.ts';
 import { encodeResponse } from './responses.ts';
 
-/** Followers normally stay far below this; see `ResponseWindow`. */
-const MAX_HELD_BYTES = 256 * 1024 * 1024;
+/**
+ * A last resort, since it drops the responses of applied commands. Followers normally stay far below
+ * it; see `ResponseWindow`.
+ */
+const MAX_HELD_BYTES = 1024 * 1024 * 1024;
 
 function refused(error: Error): CommandResult {
   return { outcome: 'not-applied', index: 0, response: null, error };
