@@ -102,7 +102,7 @@ export class RPC {
   }
 }
 
-/** @internal One of the addresses that a name resolves to. */
+/** One of the addresses that a name resolves to. */
 export interface ResolvedAddress {
   /** The IP address and port, in one spelling, or the original if the transport cannot resolve it. */
   readonly address: ServerAddress;
@@ -110,7 +110,7 @@ export interface ResolvedAddress {
   readonly target: ServerAddress;
 }
 
-/** @internal How to resolve a name. */
+/** How to resolve a name. */
 export interface ResolveOptions {
   readonly signal: AbortSignal;
   /** Waits for the name server, or fails, instead of falling back to the last known addresses. */
