@@ -7,6 +7,7 @@
 export const RUNBOOKS = Object.freeze({
   allDataLost: 'docs/operations/disaster-recovery.md#all-data-is-gone',
   applyThrows: 'docs/operations/troubleshooting.md#the-state-machine-throws',
+  changedAddress: 'docs/operations/membership.md#change-ip-address',
   clusterMismatch: 'docs/operations/troubleshooting.md#cluster-id-mismatch',
   copiedVolumes: 'docs/operations/backup-and-restore.md#start-a-cluster-from-copied-volumes',
   corruptSnapshot: 'docs/operations/disaster-recovery.md#start-without-a-corrupt-snapshot',
@@ -14,6 +15,7 @@ export const RUNBOOKS = Object.freeze({
   divergedState: 'docs/operations/troubleshooting.md#servers-have-different-state',
   fullDisk: 'docs/operations/troubleshooting.md#the-disk-is-full',
   lostDisk: 'docs/operations/disaster-recovery.md#a-disk-is-lost',
+  missingAfterMove: 'docs/operations/membership.md#a-voter-is-missing-after-a-move',
   newerRelease: 'docs/operations/upgrading.md#data-written-by-a-newer-release',
   onlyVoter: 'docs/operations/disaster-recovery.md#the-only-voter-is-corrupt',
   quorumLoss: 'docs/operations/disaster-recovery.md#recovering-from-quorum-loss',

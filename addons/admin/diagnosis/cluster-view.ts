@@ -1,5 +1,5 @@
 import { type FollowerStatus, type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
-import type { AdminStatus } from '../admin-status.ts';
+import type { AdminStatus, RollCallStatus } from '../admin-status.ts';
 import { isDisklessWorker } from '../diskless-workers.ts';
 import { WAITING } from '../empty-status.ts';
 import {
@@ -14,6 +14,12 @@ import { type Counts, toleranceOf } from './summary.ts';
 
 /** A follower counts as partitioned after this long without contact, if there is also an error. */
 const CONTACT_TIMEOUT_MS = 3000;
+
+const NOT_QUERIED: StatusResponse = {
+  kind: 'unreachable',
+  error: 'not queried',
+  isPortClosed: false,
+};
 
 /** A server's condition, derived from the status responses. */
 export type Condition =
@@ -55,6 +61,12 @@ export interface ServerView extends Pick<QueriedServer, 'id' | 'address' | 'resp
   readonly follower: FollowerStatus | null;
 }
 
+/** A roll call that has not led to a leader yet. */
+export interface RollCallView extends RollCallStatus {
+  /** The server that reports it. */
+  readonly reporter: AdminStatus;
+}
+
 /** The cluster state, reconciled from all status responses. */
 export interface ClusterView {
   readonly timeMs: number;
@@ -65,6 +77,8 @@ export interface ClusterView {
   readonly leader: ServerView | null;
   readonly servers: readonly ServerView[];
   readonly counts: Counts;
+  /** The most complete one; `null` if a server claims to lead. */
+  readonly rollCall: RollCallView | null;
 }
 
 const statusIn = (response: StatusResponse): AdminStatus | null =>
@@ -148,6 +162,33 @@ function findQueryResult(survey: StatusResponses, member: Server): QueriedServer
     servers.find(({ id }) => id === member.id) ??
     servers.find(({ address }) => address === member.address)
   );
+}
+
+/** Returns the roll call that has found the most voters, since each server has its own seeds. */
+function rollCallOf(statuses: readonly AdminStatus[]): RollCallView | null {
+  const all = statuses.flatMap((reporter) =>
+    reporter.rollCall ? { ...reporter.rollCall, reporter } : [],
+  );
+  return all.toSorted((one, other) => one.missing.length - other.missing.length)[0] ?? null;
+}
+
+/** Returns a member's current address and response. A roll call overrides the listed address. */
+function locate(survey: StatusResponses, member: Server, rollCall: RollCallView | null) {
+  const { id } = member;
+  const { address } = rollCall?.found.find((one) => one.id === id) ?? member;
+  if (address !== member.address) {
+    const isThere = ({ response }: QueriedServer) =>
+      idIn(response) === id && statusIn(response)?.address === address;
+    const queried =
+      survey.servers.find(isThere) ?? survey.servers.find((one) => one.address === address);
+    return { id, address, response: queried?.response ?? NOT_QUERIED };
+  }
+  const response = findQueryResult(survey, member)?.response ?? NOT_QUERIED;
+  const successor = rollCall?.found.find((one) => one.id !== id && one.id === idIn(response));
+  if (successor?.address !== address) return { id, address, response };
+  // That is not this member under a wrong ID, and says no more about it than a closed port.
+  const error = `${successor.id} has moved to its address`;
+  return { id, address, response: { kind: 'unreachable', error, isPortClosed: true } as const };
 }
 
 function conditionOf(
@@ -238,17 +279,10 @@ function serversOf(
   identity: ClusterIdentity,
   reference: AdminStatus | null,
   emptied: readonly ServerID[],
+  rollCall: RollCallView | null,
 ): ServerView[] {
   const members = reference?.members ?? [];
-  const notQueried: StatusResponse = {
-    kind: 'unreachable',
-    error: 'not queried',
-    isPortClosed: false,
-  };
-  const listed = members.map((member) => {
-    const { id, address } = member;
-    return { id, address, response: findQueryResult(survey, member)?.response ?? notQueried };
-  });
+  const listed = members.map((member) => locate(survey, member, rollCall));
   for (const { id: expected, address, response } of survey.servers) {
     const isUnrelated = response.kind === 'status' && isForeign(identity, response.status);
     const id = (!isUnrelated && idIn(response)) || expected;
@@ -281,7 +315,8 @@ export function buildClusterView(survey: StatusResponses): ClusterView {
   const claim = leaderClaim(survey, own);
   const newest = own.toSorted(byNewestLog);
   const reference = claim ?? newest.find(({ members }) => members.length > 0) ?? newest[0] ?? null;
-  const servers = serversOf(survey, identity, reference, emptiedVoters(own, claim));
+  const rollCall = claim === undefined ? rollCallOf(own) : null;
+  const servers = serversOf(survey, identity, reference, emptiedVoters(own, claim), rollCall);
   const voters = servers.filter(({ isVoter }) => isVoter);
   const working = voters.filter(({ isWorking }) => isWorking);
   // A server in a later term rejects this leader, which has not noticed yet.
@@ -290,5 +325,5 @@ export function buildClusterView(survey: StatusResponses): ClusterView {
   const leaderID = claim?.role === 'Leader' ? claim.id : claim?.leader;
   const leader = (canCommit && servers.find(({ id }) => id === leaderID)) || null;
   const counts = { voters: voters.length, working: working.length, hasLeader: leader !== null };
-  return { timeMs: survey.timeMs, clusterID, reference, leader, servers, counts };
+  return { timeMs: survey.timeMs, clusterID, reference, leader, servers, counts, rollCall };
 }

@@ -5,6 +5,7 @@ import { cliInvocation, procedure, removalAdvice, step, withLeader } from './adv
 import { type ClusterView, idIn, type ServerView, splitBrainMembers } from './cluster-view.ts';
 import type { Finding, Problem, Step } from './diagnosis-types.ts';
 import { failureFinding, failureText, knownFailureFinding } from './failure-finding.ts';
+import { movedMember } from './move-findings.ts';
 import { catchingUp, progressProblems } from './progress-findings.ts';
 import type { CheckedServer, ProgressView } from './progress-view.ts';
 import { divergence } from './rejection-findings.ts';
@@ -247,6 +248,8 @@ function availabilityProblem(cluster: ClusterView, server: ServerView): Problem 
         advice: [step(`wait; if this persists, read the log of ${id}`, ['inspect'], [id])],
       };
     case 'partitioned': {
+      const moved = movedMember(cluster, server);
+      if (moved !== null) return moved;
       const reason = follower?.failure ? failureText(follower.failure) : 'no response';
       const checkTLS = `check the certificates, CAs and CRLs of ${id} and the leader: see docs/operations/tls.md`;
       return {

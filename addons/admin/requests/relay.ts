@@ -125,8 +125,10 @@ export class Relay {
 
   /** Callers pass a member ID, never an address, so they cannot reach arbitrary hosts (SSRF). */
   #recipientOf(id: ServerID): { readonly id: ServerID; readonly address: ServerAddress } {
-    const member = findMember(this.#target.status().members, id);
-    const address = member?.address ?? this.#target.peers?.get(id);
+    const { members, rollCall } = this.#target.status();
+    const member = findMember(members, id);
+    const found = rollCall?.found.find((one) => one.id === member?.id);
+    const address = (found ?? member)?.address ?? this.#target.peers?.get(id);
     if (address !== undefined) return { id: member?.id ?? id, address };
     throw new RaftError('ERR_UNKNOWN_PEER', `no member has the ID ${id}`);
   }

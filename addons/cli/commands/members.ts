@@ -1,4 +1,5 @@
 import { changeMembers } from '../members/change.ts';
+import { nameGone } from '../members/gone.ts';
 import type { RequestedChange } from '../members/plan.ts';
 import { type ChangeFlags, withChangeFlags, withSession } from '../members/prompter.ts';
 import { snapshot } from '../members/snapshot.ts';
@@ -6,19 +7,20 @@ import { transfer } from '../members/transfer.ts';
 import { addSubcommand, type Program } from './subcommand.ts';
 
 const ADD_EXAMPLE = 'members add 10.0.0.1:7400 d 10.0.0.4:7400';
+const GONE_EXAMPLE = 'members gone 10.0.0.1:7400 c';
 const MEMBER_ACTIONS = [
   ['remove', 'remove a member, running or dead'],
   ['promote', 'make a nonvoter a voter'],
   ['demote', 'make a voter a nonvoter, which still replicates all writes'],
 ] as const;
 
-/** Adds `quorate members` and its four subcommands. */
+/** Adds `quorate members` and its subcommands. */
 export function addMembers({ command, terminal }: Program): void {
   const change = (address: string, flags: ChangeFlags, requested: RequestedChange): Promise<void> =>
     withSession(terminal, address, flags, (session, dialogue) =>
       changeMembers(session, dialogue, requested),
     );
-  const description = 'add, remove, promote or demote a member';
+  const description = 'add, remove, promote or demote a member, or name lost ones';
   const members = addSubcommand(command, 'members', description, ADD_EXAMPLE);
   const usage = 'add <address> <new-id> <new-address>';
   withChangeFlags(addSubcommand(members, usage, 'add a running server', ADD_EXAMPLE))
@@ -33,6 +35,14 @@ export function addMembers({ command, terminal }: Program): void {
       (address, id, flags) => change(address, flags, { action, id }),
     );
   }
+  const what = 'let voters that have moved elect a leader without these';
+  withChangeFlags(addSubcommand(members, 'gone <address> <id...>', what, GONE_EXAMPLE))
+    .option('--dry-run', 'print the plan without prompting or changing anything')
+    .action((address, ids, flags) =>
+      withSession(terminal, address, flags, (session, dialogue) =>
+        nameGone(session, dialogue, ids, flags),
+      ),
+    );
 }
 
 /** Adds `quorate transfer`. */

@@ -30,7 +30,7 @@ export function addSubcommand(
   for (const argument of subcommand.registeredArguments) {
     if (argument.name().includes('address')) argument.argParser(readAddress);
     // A stored ID may have any characters, so it is not trimmed, but spelled as the status shows it.
-    if (argument.name() === 'id') argument.argParser(escapeName);
+    if (argument.name() === 'id' && !argument.variadic) argument.argParser(escapeName);
   }
   return subcommand;
 }

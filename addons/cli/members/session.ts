@@ -61,11 +61,16 @@ export class Session {
     return survey(this.#connection, address);
   }
 
-  /** Returns the response, or an error if the outcome is unknown. Throws if nothing changed. */
+  /**
+   * Returns the response, or an error if the outcome is unknown. Throws if nothing changed.
+   *
+   * @param uncertain more error codes that leave the outcome of this request unknown
+   */
   async send<Params, Result>(
     to: Recipient,
     request: AdminRequest<Params, Result>,
     params: Params,
+    uncertain: readonly string[] = [],
   ): Promise<Result | Error> {
     try {
       return await this.#connection.call(to, request, params, this.#timeoutMs);
@@ -74,7 +79,7 @@ export class Session {
       const code = codeOf(thrown);
       // The original message suggests a Go server, but this server has already reported a status.
       if (code === 'ERR_CONNECTION_LOST') return new Error(`the connection to ${to.id} was lost`);
-      if (UNCERTAIN.has(code)) return error;
+      if (UNCERTAIN.has(code) || uncertain.includes(code)) return error;
       const exit = code === 'ERR_DIAL' ? Exit.CannotRun : Exit.Problem;
       throw refusal(error.message, ADVICE.get(code), exit);
     }

@@ -33,6 +33,7 @@ function idOf({ address, response }: QueriedServer, members: readonly Recipient[
 /**
  * Queries the server at `address`, then every member reported by a server in its cluster, in
  * parallel. If it reports none, uses the previous survey's members, so `--watch` survives its loss.
+ * A member that a roll call has found elsewhere is queried at both addresses.
  */
 export async function takeSurvey(
   client: SurveyClient,
@@ -44,7 +45,10 @@ export async function takeSurvey(
   const own = first.response.kind === 'status' ? first.response.status : null;
   const { clusterID, clusterName } = own ?? known.identity;
   const identity = { clusterID, clusterName };
-  const membersOf = (server: QueriedServer) => ownStatusIn(identity, server)?.members ?? [];
+  const membersOf = (server: QueriedServer): Recipient[] => {
+    const status = ownStatusIn(identity, server);
+    return [...(status?.rollCall?.found ?? []), ...(status?.members ?? [])];
+  };
   const queried = new Map<ServerAddress, QueriedServer | null>();
   const isFirst = (member: Recipient): boolean =>
     member.address === address || (member.id === own?.id && member.address === own.address);
@@ -67,7 +71,7 @@ export async function takeSurvey(
 /** Runs health checks: voters test their links to other voters, and nonvoters to the leader. */
 async function runHealthChecks(
   client: SurveyClient,
-  { servers, leader }: ClusterView,
+  { servers, leader, rollCall }: ClusterView,
 ): Promise<Map<ServerID, HealthCheck>> {
   const running = servers.filter((one) => one.isMember && one.condition === 'running');
   const healthChecks = new Map<ServerID, HealthCheck>();
@@ -76,7 +80,8 @@ async function runHealthChecks(
       const others = running.filter(
         (to) => to !== from && (to === leader || (from.isVoter && to.isVoter)),
       );
-      const ids = others.map(({ id }) => id);
+      // A link is tested at the listed address, which says nothing while members have moved.
+      const ids = rollCall === null ? others.map(({ id }) => id) : [];
       const healthCheck = await client.healthCheck(from, ids).catch(() => null);
       if (healthCheck !== null) healthChecks.set(from.id, healthCheck);
     }),

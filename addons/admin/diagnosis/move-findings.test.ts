@@ -1,0 +1,82 @@
+import { expect, it } from 'vitest';
+import {
+  CONNECTION_REFUSED,
+  clusterFixture,
+  LEADERLESS,
+  type StatusOverrides,
+  TIMED_OUT,
+  withFollowers,
+} from '../../../dev/documentation/status-fixtures.ts';
+import { adviceText } from './advice.ts';
+import { diagnoseCluster } from './diagnose.ts';
+
+const NODES = { isReplica: false };
+const newAddress = (id: string) => `new-${id}:7400`;
+
+/** Returns the health, and each finding with its advice. */
+function describeCluster(changes: StatusOverrides): string {
+  const { health, findings } = diagnoseCluster(clusterFixture(changes));
+  const lines = findings.map(
+    ({ code, cause, advice }) => `${code}: ${cause} ${advice.map(adviceText).join('; ')}`,
+  );
+  return [health, ...lines].join('\n');
+}
+
+/** The status of a moved server whose roll call has found these of a, b and c. */
+function waiting(id: string, ids: string) {
+  const found = [...ids].map((one) => ({ id: one, address: newAddress(one) }));
+  const missing = [...'abc'].filter((one) => !ids.includes(one));
+  const rollCall = { found, missing, hasMajority: ids.length > 1 };
+  return { ...NODES, ...LEADERLESS, address: newAddress(id), rollCall };
+}
+
+it('advises only to wait while every moved voter is present', () => {
+  const [a, b, c] = [...'abc'].map((id) => waiting(id, 'abc'));
+  const text = describeCluster({ a, b, c });
+  expect(text).toMatch(/^DOWN\nvoters-moved: The address of a, b, c has changed\. wait: [^\n]*$/);
+  expect(text).not.toMatch(/recover|reset|remove|gone/);
+});
+
+it('suggests the server whose roll call has found the most', () => {
+  const text = describeCluster({ a: waiting('a', 'a'), b: waiting('b', 'ab'), c: TIMED_OUT });
+  expect(text).toContain('quorate members gone new-b:7400 c`');
+  expect(text).not.toContain('recover');
+});
+
+it('does not advise a recovery if only the CLI cannot reach a voter that was found', () => {
+  const text = describeCluster({ a: waiting('a', 'ab'), b: TIMED_OUT, c: CONNECTION_REFUSED });
+  expect(text).toContain('members gone');
+  expect(text).not.toContain('recover');
+});
+
+it('does not call a voter gone that only the seeds omit', () => {
+  const c = { ...NODES, ...LEADERLESS };
+  const text = describeCluster({ a: waiting('a', 'ab'), b: waiting('b', 'ab'), c });
+  expect(text).toContain('c runs at 10.0.0.3:7400: add it to the seeds');
+  expect(text).not.toMatch(/members gone|recover/);
+});
+
+it('puts a second cluster before the command that would revive the first', () => {
+  const c = { ...NODES, clusterID: 'recovered' };
+  expect(describeCluster({ a: waiting('a', 'ab'), b: waiting('b', 'ab'), c })).toMatch(
+    /two-clusters.*first follow the advice for c.*members gone/s,
+  );
+});
+
+it.each([CONNECTION_REFUSED, TIMED_OUT])(
+  'warns before a recovery only if a server without a roll call has moved',
+  (lost) => {
+    const stayed = { ...NODES, ...LEADERLESS };
+    const a = { ...stayed, address: newAddress('a') };
+    expect(describeCluster({ a, b: lost, c: lost })).toMatch(/have moved too.*ONLY if/);
+    expect(describeCluster({ a: stayed, b: lost, c: lost })).not.toContain('moved');
+  },
+);
+
+it('names both addresses of a moved member that the leader cannot reach', () => {
+  const a = withFollowers({ sinceLastContactMs: 9000 });
+  const text = describeCluster({ all: NODES, a, c: waiting('c', 'c') });
+  expect(text).toMatch(/^AT RISK\nserver-partitioned: c is running at new-c:7400, .*10.0.0.3:7400/);
+  expect(text).toContain('members add 10.0.0.1:7400 c new-c:7400');
+  expect(text).not.toContain('voters-moved');
+});

@@ -1,0 +1,99 @@
+/** The findings about members that run at an address other than their listed one. */
+
+import { RUNBOOKS } from '../runbooks.ts';
+import { cliInvocation } from './advice.ts';
+import {
+  type ClusterView,
+  type RollCallView,
+  type ServerView,
+  splitBrainMembers,
+} from './cluster-view.ts';
+import type { Advice, Finding, Problem } from './diagnosis-types.ts';
+
+const SEE = `See ${RUNBOOKS.changedAddress}`;
+
+/** Returns the listed address of a Raft node that advertises another one, or `null`. */
+function formerAddress({ reference }: ClusterView, { id, status }: ServerView): string | null {
+  const listed = reference?.members.find((member) => member.id === id)?.address;
+  if (listed === undefined || status === null || status.isReplica || !status.hasData) return null;
+  return listed === status.address ? null : listed;
+}
+
+/** Returns the missing voters that do run with their data, which `members gone` must not name. */
+export function overlookedVoters({ servers }: ClusterView, roll: RollCallView): ServerView[] {
+  return servers.filter(({ id, isWorking }) => isWorking && roll.missing.includes(id));
+}
+
+/** The advice for a voter that runs, but that a roll call has not found. */
+export function overlookedAdvice({ id, address }: ServerView): string {
+  return (
+    `${id} runs at ${address}: add it to the seeds of the moved servers, and check that they can ` +
+    'reach it. It must call serveCluster(), or else be stopped'
+  );
+}
+
+function missingAdvice(cluster: ClusterView, roll: RollCallView): Advice[] {
+  const overlooked = overlookedVoters(cluster, roll);
+  if (overlooked.length > 0) return overlooked.map(overlookedAdvice);
+  const names = roll.missing.join(', ');
+  const start = `if possible, start ${names} with the old data, at any address that the seeds name`;
+  if (!roll.hasMajority) return [start];
+  // One of them may have been recovered, and the others would revive the abandoned cluster.
+  const foreign = splitBrainMembers(cluster).map(({ id }) => id);
+  const gone = cliInvocation('members gone', roll.reporter.address, ...roll.missing);
+  return [
+    ...(foreign.length > 0 ? [`first follow the advice for ${foreign.join(', ')}`] : []),
+    start,
+    `otherwise, make sure that no server runs with the data of ${names}, and that no moved server ` +
+      `is a copy of one that still runs. Then run ${gone}. No writes will be lost`,
+  ];
+}
+
+/** Reports a cluster whose moved voters wait for a leader. */
+export function rollCallFinding(cluster: ClusterView, roll: RollCallView): Finding {
+  const { reporter, found, missing } = roll;
+  const moved = found.filter(({ id, address }) =>
+    reporter.members.every((member) => member.id !== id || member.address !== address),
+  );
+  const who = moved.map(({ id }) => id).join(', ') || 'voters';
+  const finding = { code: 'voters-moved', id: '' };
+  if (missing.length > 0) {
+    const cause = `The address of ${who} has changed, and the election waits for ${missing.join(', ')}.`;
+    return {
+      ...finding,
+      cause,
+      advice: [...missingAdvice(cluster, roll), `see ${RUNBOOKS.missingAfterMove}`],
+    };
+  }
+  const advice = [
+    'wait: every voter has been found, so they elect a leader within seconds',
+    `if this persists, read their logs, and check that one moved server's seeds name every voter. ${SEE}`,
+  ];
+  return { ...finding, cause: `The address of ${who} has changed.`, advice };
+}
+
+/** Precedes advice to recover: where one server has moved, those that seem lost may have too. */
+export function movedAdvice(cluster: ClusterView): Advice[] {
+  const moved = cluster.servers.find((server) => formerAddress(cluster, server) !== null);
+  if (moved === undefined || cluster.rollCall !== null) return [];
+  return [
+    `${moved.id} is not at its listed address. If the missing servers have moved too, they are not lost. ${SEE}`,
+  ];
+}
+
+/** Explains why the leader cannot reach a member, if that member advertises another address. */
+export function movedMember(cluster: ClusterView, server: ServerView): Problem | null {
+  const listed = formerAddress(cluster, server);
+  if (listed === null || server.status === null || cluster.leader === null) return null;
+  const { id, address } = server.status;
+  const add = server.isVoter ? 'members add' : 'members add --nonvoter';
+  return {
+    code: 'server-partitioned',
+    cause: `${id} is running at ${address}, but the leader cannot reach it at its listed address, ${listed}.`,
+    advice: [
+      `if both addresses lead to ${id}, check the network from the leader to ${listed}`,
+      `if ${id} has moved, join() updates its address: check its seeds, and read its log. Without ` +
+        `serveCluster(), run ${cliInvocation(add, cluster.leader.address, id, address)}. ${SEE}`,
+    ],
+  };
+}
