@@ -2,6 +2,7 @@
  * Each export runs one simulator seed and returns the first invariant violation, or `null`. This
  * module is bundled with a mutant applied. @module
  */
+import { runCluster } from '../sim/cluster/run.ts';
 import { gossipSearch } from '../sim/gossip/search.ts';
 import { runSimulation } from '../sim/raft/simulator.ts';
 import { runDiagnosis } from '../sim/replica/diagnosis/run.ts';
@@ -19,6 +20,8 @@ function formatViolation({ violation }: Pick<RunResult, 'violation'>): string | 
   return violation && `${violation.invariant}: ${violation.message}`;
 }
 
+export const cluster = async (seed: number): Promise<string | null> =>
+  (await runCluster(seed)).violation;
 export const replicas = (seed: number): Promise<string | null> =>
   runReplicas({ seed }).then(formatViolation);
 export const workers = (seed: number): Promise<string | null> =>

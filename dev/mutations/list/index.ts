@@ -6,6 +6,7 @@ import { durableMutants } from './durable.ts';
 import { electionMutants } from './elections.ts';
 import { gossipMutants } from './gossip.ts';
 import { membershipMutants } from './membership.ts';
+import { moveMutants } from './moves.ts';
 import { replicaCommandMutants } from './replica-commands.ts';
 import { replicaDatabaseMutants } from './replica-databases.ts';
 import { replicaLockMutants } from './replica-locks.ts';
@@ -24,6 +25,7 @@ export const mutants: readonly Mutant[] = [
   ...electionMutants,
   ...replicationMutants,
   ...membershipMutants,
+  ...moveMutants,
   ...snapshotMutants,
   ...snapshotBuildMutants,
   ...workerFSMMutants,

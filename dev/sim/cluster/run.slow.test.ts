@@ -9,7 +9,15 @@ it('violates no invariant under random faults', async () => {
     expect(violation, `seed ${seed}`).toBeNull();
     for (const name of counts.keys()) seen.add(name);
   }
-  const faults = ['move', 'replaced-disk', 'shutdown', 'long-pause', 'long-isolate'];
+  const faults = [
+    'move',
+    'mass-move',
+    'rotation',
+    'refused copy',
+    'shutdown',
+    'long-pause',
+    'long-isolate',
+  ];
   const calls = ['reads', 'writes applied', 'writes not-applied', 'writes unknown'];
   expect([...seen]).toEqual(expect.arrayContaining([...faults, ...calls]));
 });

@@ -1,4 +1,5 @@
-import { ServerSuffrage } from '../../../raft/configuration.ts';
+import type { Random } from '../../../internal/random.ts';
+import { type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
 import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
 import {
   corruptionFaults,
@@ -14,6 +15,11 @@ import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster
 import { newWorld, randomStreams, type TracedWorld } from '../../../testing/sim/world/world.ts';
 import { drawReplicaProfile } from '../replica/profiles.ts';
 import { CallHistory } from './call-history.ts';
+import { type Host, Machines } from './machines.ts';
+import { MoveFaults } from './move-faults.ts';
+import { Operator } from './operator.ts';
+import { plainMajority } from './plain-majority.ts';
+import { quorumRule } from './quorum-rule.ts';
 import { Service } from './service.ts';
 import { RunningServer } from './simulated-cluster.ts';
 
@@ -22,6 +28,11 @@ const FAULT_PHASE_MS = 5000;
 const WAIT_TIMEOUT_MS = 60_000;
 /** The fraction of runs whose faults begin before the cluster exists. */
 const EARLY_FAULTS_FRACTION = 0.3;
+/** The fraction of runs with three or more voters in which some are copied. */
+const COPIES_FRACTION = 0.4;
+const BUSY_FRACTION = 0.2;
+/** How often a wait checks its condition. Doing so after every event would dominate a run. */
+const POLL_MS = 20;
 /** These need a second cluster, a watched transport, or an operator who replaces disks. */
 const UNSUPPORTED_FAULTS: readonly FaultKind[] = [
   'wrong-address',
@@ -42,56 +53,64 @@ function prolonged(kind: FaultKind): ProgramFault {
   return { name: `long-${kind}`, inject: (how) => injectFault(kind, { ...how, durationMs: 2000 }) };
 }
 
-function restartAt(host: SimNode, address: string): void {
-  host.crash('kill');
-  host.address = address;
-  host.start();
-}
-
-/** Services on `serveCluster` that crash, move and lose their disks, with no operator. */
+/** Services on `serveCluster` that crash, move, lose their disks and are copied. */
 class ClusterRun {
   readonly #world: TracedWorld;
+  readonly #random: Random;
   readonly #hosts: SupervisedCluster<RunningServer>;
+  readonly #machines: Machines;
   readonly #history: CallHistory;
+  readonly #moves: MoveFaults;
+  readonly #operator: Operator;
   readonly #injector: FaultInjector;
-  readonly #areFaultsEarly: boolean;
+  /** No voter is lost in such a run, because an operator could not vouch for the others. */
+  readonly #hasCopies: boolean;
+  readonly #isBusy: boolean;
   readonly #services = new Map<SimNode, Service>();
-  /** Makes every process name, new ID and new address unique. */
-  #serial = 0;
 
   constructor(seed: number, traceLines: number) {
     const random = randomStreams(seed)('setup');
-    const profile = drawReplicaProfile(random, { nodes: oneOf(random, [3, 3, 3, 5, 2, 1]) });
-    this.#world = newWorld({ seed, profile, rules: [], traceLines });
+    this.#random = random;
+    const nodes = oneOf(random, [3, 3, 3, 3, 3, 5, 5, 4, 2, 1]);
+    this.#hasCopies = nodes >= 3 && random.next() < COPIES_FRACTION;
+    this.#isBusy = random.next() < BUSY_FRACTION;
+    // A snapshot tells a restarted server that a move was committed.
+    const rareSnapshots = random.next() < 0.3 ? { snapshotThreshold: 8192 } : {};
+    const profile = drawReplicaProfile(random, { nodes, ...rareSnapshots });
+    const gone = new Set<ServerID>();
+    const rule = quorumRule({ gone, idOf: (host) => this.#machines.idOf(host) });
+    const rules = [rule, plainMajority(true)];
+    this.#world = newWorld({ seed, profile, rules, traceLines });
     this.#history = new CallHistory(this.#violated);
     this.#hosts = new SupervisedCluster(this.#world, (host, process) => this.#boot(host, process));
-    for (const id of 'abcde'.slice(0, profile.nodes)) this.#hosts.add(id);
-    this.#areFaultsEarly = random.next() < EARLY_FAULTS_FRACTION;
-    const shared = drawSwarm<FaultKind>(random, swarmFaults).kinds.filter(
-      (kind) => !UNSUPPORTED_FAULTS.includes(kind),
-    );
-    const all: ProgramFault[] = [
-      { name: 'shutdown', inject: ({ node, durationMs }) => this.#shutDown(node, durationMs) },
-      { name: 'move', inject: ({ node }) => this.#move(node) },
-      { name: 'replaced-disk', inject: ({ node }) => this.#replaceDisk(node) },
-      ...(['kill', 'pause', 'isolate'] as const).map(prolonged),
-    ];
-    const own = all.filter(() => random.next() < 0.7);
-    const kinds = [...shared, ...own, ...own];
-    const everyMs = oneOf(random, [300, 600, 1200]);
+    this.#machines = new Machines(this.#hosts);
+    for (const id of 'abcde'.slice(0, nodes)) this.#hosts.add(id);
+    if (random.next() < 0.2) this.#machines.nonvoters.add(this.#hosts.add('n').id);
+    const count = (what: string): void => this.#history.count(what);
+    this.#moves = new MoveFaults(this.#machines, count);
+    this.#operator = new Operator(this.#machines, gone, count);
+    const everyMs = oneOf(random, [300, 600, 1200, 2400]);
     const faults = this.#world.randomFor('faults');
-    this.#injector = new FaultInjector(this.#hosts, faults, kinds, everyMs, null);
+    this.#injector = new FaultInjector(this.#hosts, faults, this.#drawFaults(), everyMs, null);
   }
 
   async run(): Promise<ClusterRunResult> {
     const { checker, trace } = this.#world;
     this.#hosts.start();
-    if (!this.#areFaultsEarly) await this.#waitFor('the cluster to form', () => this.#isWhole());
+    if (this.#hasCopies || this.#random.next() >= EARLY_FAULTS_FRACTION) {
+      await this.#waitFor('the cluster to form', () => this.#isWhole());
+    }
+    checker.watch(this.#moves.aim(oneOf(this.#random, [0, 0.5, 1])));
+    if (this.#hasCopies) await this.#waitFor('a disk to copy', () => this.#moves.copy());
     this.#injector.start();
     await this.#hosts.until(() => false, FAULT_PHASE_MS);
     this.#injector.stop();
+    this.#stopCopies();
     await this.#waitFor('every server to join', () => this.#isWhole());
-    await this.#checkService();
+    this.#operator.isOnCall = false;
+    await this.#checkService('every server to write and read');
+    this.#restartMajority();
+    await this.#checkService('a restarted majority to write and read');
     await this.#waitFor('every server to stop', this.#hosts.shutDown());
     const { violation } = checker;
     return {
@@ -101,27 +120,45 @@ class ClusterRun {
     };
   }
 
+  #drawFaults(): (FaultKind | ProgramFault)[] {
+    const random = this.#random;
+    const moves = this.#moves;
+    const shared = drawSwarm<FaultKind>(random, swarmFaults).kinds.filter(
+      (kind) => !UNSUPPORTED_FAULTS.includes(kind),
+    );
+    const losses: ProgramFault[] = [
+      { name: 'replaced-disk', inject: ({ node }) => this.#lose(node, 'replace') },
+      { name: 'dead-voter', inject: ({ node }) => this.#lose(node, 'bury') },
+    ];
+    const all: ProgramFault[] = [
+      { name: 'shutdown', inject: ({ node, durationMs }) => this.#shutDown(node, durationMs) },
+      { name: 'move', inject: () => moves.moveOne() },
+      { name: 'mass-move', inject: () => moves.moveMany() },
+      { name: 'rotation', inject: () => moves.rotate() },
+      ...(this.#hasCopies ? [{ name: 'later-copy', inject: () => moves.copy() }] : losses),
+      ...(['kill', 'pause', 'isolate'] as const).map(prolonged),
+    ];
+    const own = all.filter(() => random.next() < 0.7);
+    return [...shared, ...own, ...own];
+  }
+
   readonly #violated = (rule: string, message: string): void =>
     this.#world.checker.violated(rule, message);
 
   async #boot(host: SimNode, process: SimProcess): Promise<RunningServer> {
     const history = this.#history;
+    const machines = this.#machines;
     const server = await RunningServer.start(host, process, {
+      id: machines.idOf(host),
       isFragmented: host.random.next() < 0.15,
       respond(command, position) {
         history.applied(command, position);
         return position;
       },
     });
-    const seeds = () => this.#hosts.nodes.map(({ address }) => address);
-    const context = { history, seeds, violated: this.#violated };
-    this.#services.set(host, new Service(server, this.#newName(`${host.id}#`), context));
+    const context = { history, machines, isBusy: this.#isBusy, violated: this.#violated };
+    this.#services.set(host, new Service(server, machines.newName(`${host.id}#`), context));
     return server;
-  }
-
-  #newName(prefix: string): string {
-    this.#serial += 1;
-    return prefix + this.#serial;
   }
 
   #serviceOn(host: SimNode): Service | undefined {
@@ -129,19 +166,21 @@ class ClusterRun {
     return service?.server === host.running && !host.hasStopped ? service : undefined;
   }
 
-  /** True if every server has joined, and has exactly the running servers as its voters. */
+  /** True if every server has joined, and lists the dead voters and exactly the running servers. */
   #isWhole(): boolean {
     const { nodes } = this.#hosts;
+    const { dead, nonvoters } = this.#machines;
     if (!nodes.every((host) => this.#serviceOn(host)?.hasJoined)) return false;
-    const wanted = String(
-      nodes.map(({ id, address }) => [id, address, ServerSuffrage.Voter]).sort(),
-    );
+    const wanted = nodes.map((host) => {
+      const id = this.#machines.idOf(host);
+      return [id, host.address, nonvoters.has(id) ? ServerSuffrage.Nonvoter : ServerSuffrage.Voter];
+    });
     return nodes.every(({ raft }) => {
       const { servers = [] } = raft?.getConfiguration().configuration() ?? {};
-      return (
-        String(servers.map(({ id, address, suffrage }) => [id, address, suffrage]).sort()) ===
-        wanted
+      const listed = servers.map(({ id, address, suffrage }) =>
+        dead.has(id) ? [id] : [id, address, suffrage],
       );
+      return String(listed.sort()) === String([...wanted, ...dead].sort());
     });
   }
 
@@ -157,29 +196,49 @@ class ClusterRun {
     return server !== undefined;
   }
 
-  /** One change at a time: a majority that has moved cannot find each other. */
-  #move(host: SimNode): boolean {
-    if (!this.#isWhole() || !this.#hosts.nodes.some((one) => one === host)) return false;
-    restartAt(host, this.#newName('sim:moved'));
+  /** True if the other voters are a majority without one more. */
+  #canLoseVoter(): boolean {
+    const { voters, dead } = this.#machines;
+    return voters.length - 1 > dead.size + 1;
+  }
+
+  #lose(node: SimNode, how: 'replace' | 'bury'): boolean {
+    const host = this.#machines.voters.find((one) => one === node);
+    if (host === undefined || !this.#canLoseVoter() || !this.#isWhole()) return false;
+    if (how === 'replace') this.#machines.replace(host);
+    else this.#machines.bury(host, oneOf(this.#random, ['kill', 'power-loss']));
     return true;
   }
 
-  #replaceDisk(host: SimNode): boolean {
-    const old = this.#hosts.nodes.find((one) => one === host);
-    if (old === undefined || this.#hosts.nodes.length < 3 || !this.#isWhole()) return false;
-    this.#hosts.lose(old);
-    const successor = this.#hosts.add(this.#newName('new'));
-    successor.address = old.address;
-    successor.start();
-    return true;
+  /** Keeps any one machine of each server, and restarts it, since its join may have been refused. */
+  #stopCopies(): void {
+    for (const id of this.#machines.copied) {
+      const all = this.#machines.hostsOf(id);
+      const kept = oneOf(this.#random, all);
+      for (const host of all) {
+        if (host === kept) this.#hosts.crash(host, 'kill', 0);
+        else this.#hosts.lose(host, 'kill');
+      }
+    }
+  }
+
+  /** A cluster that has healed is an ordinary one, of which any majority can start alone. */
+  #restartMajority(): void {
+    this.#world.write?.('--', 'only a majority restarts');
+    while (this.#canLoseVoter()) {
+      const host: Host | undefined = oneOf(this.#random, this.#machines.voters);
+      if (host === undefined) break;
+      this.#machines.bury(host, 'kill');
+    }
+    for (const host of this.#hosts.nodes) this.#hosts.crash(host, 'kill', 0);
   }
 
   /** Without faults, every call ends, and every server can write and read. */
-  async #checkService(): Promise<void> {
+  async #checkService(what: string): Promise<void> {
     const current = () => this.#hosts.nodes.flatMap((host) => this.#serviceOn(host) ?? []);
     const served = new Set<Service>();
     const asked = new Set<Service>();
-    await this.#waitFor('every server to write and read', () => {
+    await this.#waitFor(what, () => {
       for (const service of current()) {
         if (asked.has(service)) continue;
         asked.add(service);
@@ -195,11 +254,15 @@ class ClusterRun {
   }
 
   async #waitFor(what: string, isDone: () => boolean): Promise<void> {
-    const isOver = await this.#hosts.until(isDone, WAIT_TIMEOUT_MS);
-    if (isOver || this.#world.checker.violation !== null) return;
+    for (let waitedMs = 0; waitedMs < WAIT_TIMEOUT_MS; waitedMs += POLL_MS) {
+      if (this.#world.checker.violation !== null || isDone()) return;
+      await this.#hosts.until(() => false, POLL_MS);
+    }
     const states = this.#hosts.nodes.map((host) => {
       const { hasJoined, pending, server } = this.#serviceOn(host) ?? {};
-      const state = { role: server?.raft.state(), hasJoined, pending, members: server?.members };
+      const { role, members = [] } = server?.raft.status() ?? {};
+      const listed = members.map(({ id, address }) => `${id} at ${address}`);
+      const state = { role, hasJoined, pending, listed };
       return `${host.id} at ${host.address}: ${JSON.stringify(state)}`;
     });
     this.#violated('liveness', [`timed out waiting for ${what}`, ...states].join('\n  '));

@@ -3,16 +3,19 @@ import type { ServerAddress } from '../../../raft/configuration.ts';
 import type { Timeout } from '../../../raft/timeout.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import type { CallHistory } from './call-history.ts';
+import type { Machines } from './machines.ts';
 import type { RunningServer } from './simulated-cluster.ts';
 
-const CLIENTS = 2;
+const BUSY_CLIENTS = 2;
 /** More commands than the send window holds. */
 const LARGE_BURST = 1100;
 
 /** What a {@link Service} shares with the rest of its run. */
 export interface ServiceContext {
   readonly history: CallHistory;
-  readonly seeds: () => ServerAddress[];
+  readonly machines: Machines;
+  /** Busy clients test forwarding, but take most of a run's time. */
+  readonly isBusy: boolean;
   readonly violated: (rule: string, message: string) => void;
 }
 
@@ -36,7 +39,8 @@ export class Service {
     this.#context = context;
     this.#random = server.host.newRandom();
     void this.#join();
-    for (let client = 0; client < CLIENTS; client += 1) void this.#runClient();
+    const clients = context.isBusy ? BUSY_CLIENTS : 1;
+    for (let client = 0; client < clients; client += 1) void this.#runClient();
   }
 
   /** Writes, and returns whether the command was applied. */
@@ -60,25 +64,34 @@ export class Service {
   }
 
   async #join(): Promise<void> {
-    const { cluster } = this.server;
-    const { seeds, violated } = this.#context;
+    const { cluster, id, host } = this.server;
+    const { machines, history, violated } = this.#context;
+    const nonvoter = machines.nonvoters.has(id);
+    const current = (): ServerAddress[] => machines.hosts.nodes.map(({ address }) => address);
+    const stale = this.#random.next() < 0.3 ? machines.vacant.slice(-2) : [];
     // No service should do this on every start, but it must never create a second cluster.
-    void cluster.init(seeds, 0);
-    const error = await cluster.join(seeds, { replace: true }).error();
+    if (!nonvoter) void cluster.init(current, 0);
+    const options = { nonvoter, replace: machines.successors.has(host) };
+    const error = await cluster.join(() => [...current(), ...stale], options).error();
     this.hasJoined = error === null;
-    if (error !== null && error.code !== 'ERR_RAFT_SHUTDOWN') {
+    if (error === null) machines.successors.delete(host);
+    else if (error.code === 'ERR_ID_IN_USE' && machines.copied.has(id))
+      history.count('refused copy');
+    else if (error.code !== 'ERR_RAFT_SHUTDOWN') {
       violated('joins-succeed', `${this.#name}: ${error.message}`);
     }
   }
 
   async #runClient(): Promise<void> {
     const random = this.#random;
+    const { isBusy } = this.#context;
     while (this.isCalling && !this.server.hasStopped) {
-      const count = random.next() < 0.001 ? LARGE_BURST : oneOf(random, [1, 1, 1, 2, 8]);
+      const isBurst = isBusy && random.next() < 0.001;
+      const count = isBurst ? LARGE_BURST : oneOf(random, [1, 1, 1, 2, isBusy ? 8 : 1]);
       this.pending += count;
-      await Promise.all(Array.from({ length: count }, () => this.#call(count === LARGE_BURST)));
+      await Promise.all(Array.from({ length: count }, () => this.#call(isBurst)));
       this.pending -= count;
-      await this.server.process.sleep(randomInteger(random, 0, 200));
+      await this.server.process.sleep(randomInteger(random, 0, isBusy ? 200 : 500));
     }
   }
 

@@ -1,11 +1,8 @@
 import { serveAdmin } from '../../../addons/admin/index.ts';
-import { AdminClient, dialerOver } from '../../../addons/admin/requests/admin-client.ts';
-import { decodeBody, encodeBody } from '../../../addons/admin/requests/bodies.ts';
 import type { AdminRequest } from '../../../addons/admin/requests/request.ts';
 import { type ClusterMember, serveCluster } from '../../../addons/cluster/index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
-import { seededRandom } from '../../../internal/random.ts';
 import type { Config } from '../../../raft/config.ts';
 import { type ServerAddress, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
 import type { ApplyFuture } from '../../../raft/future.ts';
@@ -14,12 +11,14 @@ import { RaftState } from '../../../raft/state.ts';
 import type { Timeout } from '../../../raft/timeout.ts';
 import { openPort } from '../../../testing/sim/network/sim-stream-layer.ts';
 import { configOf } from '../../../testing/sim/world/profile.ts';
-import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { RunningProgram, SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { newWorld, type World } from '../../../testing/sim/world/world.ts';
 import { newNetworkTransportWithConfig } from '../../../transport/network/new-network-transport.ts';
+import { copyDisk } from '../replica/platform/drill.ts';
 import { SCRIPTED_PROFILE } from '../replica/profiles.ts';
+import { adminCall } from './admin-call.ts';
 import { ListFSM, type Respond } from './list-fsm.ts';
 
 /** How a machine starts its server. */
@@ -151,8 +150,7 @@ export class SimulatedCluster {
 
   /** Starts a machine with a copy of a server's disk. */
   copy(original: RunningServer, name: string): Promise<RunningServer> {
-    const image = original.host.disk.durable.clone();
-    return this.start(name, { id: original.id }, ({ disk }) => disk.rollBack(image));
+    return this.start(name, { id: original.id }, (host) => copyDisk(original.host, host));
   }
 
   /** Kills a server if it is running, and starts it again, by default at the same address. */
@@ -227,18 +225,12 @@ export class SimulatedCluster {
   }
 
   /** Sends an admin request from another machine, as the CLI does. */
-  async request<Params, Result>(
+  request<Params, Result>(
     { address }: RunningServer,
-    { kind, name, readResult }: AdminRequest<Params, Result>,
+    request: AdminRequest<Params, Result>,
     params: Params,
   ): Promise<Result> {
-    const { scheduler, network } = this.world;
-    const process = new SimProcess(scheduler, 'operator');
-    const port = { process, address: 'sim:operator', random: seededRandom(1), isSmooth: true };
-    const client = new AdminClient(dialerOver(openPort(network, port)), process, '');
-    const request = { kind, body: encodeBody(params), timeoutMs: 30_000 };
-    const response = client.call(address, request).finally(() => client.close());
-    return decodeBody(name, await this.settle(response), readResult);
+    return this.settle(adminCall(this.world, address, request, params));
   }
 
   async run(ms: number): Promise<void> {
