@@ -68,6 +68,24 @@ export const membershipMutants: readonly Mutant[] = [
     test: 'raft/test/membership/rejoin-empty.test.ts',
   },
   {
+    name: 'readmitted-before-catch-up',
+    title: 'an emptied voter applies entries while it is still catching up',
+    file: 'raft/core/membership/emptied-voters.ts',
+    find: ' && lastIndex >= commitIndex;',
+    replace: ';',
+    search: 'raft',
+    test: 'raft/test/membership/emptied-voter.test.ts',
+  },
+  {
+    name: 'ready-before-durable',
+    title: 'waitForApplied succeeds before a readmission is durable',
+    file: 'raft/runtime/main-loop/linearizable-reader.ts',
+    find: 'this.#context.published.confirmedIndex',
+    replace: 'this.#context.node.confirmedIndex',
+    search: 'raft',
+    test: 'raft/test/membership/emptied-voter.test.ts',
+  },
+  {
     name: 'emptied-voter-counts',
     // Breaks invariant 41: an emptied voter counts only after readmission
     title: 'a voter that has lost its disk counts like any other',
