@@ -93,3 +93,19 @@ export function findLeader(
       .then(resolve, reject);
   });
 }
+
+/** Returns a signal that is also aborted once another leader is known. The last may be silent. */
+export function untilReplaced({ raft }: LocalServer, leader: Leader, signal: AbortSignal) {
+  signal.throwIfAborted();
+  const replaced = new AbortController();
+  const stopWatching = watchLeader(raft, (heard) => {
+    if (heard !== null && (heard.id !== leader.id || heard.address !== leader.address)) {
+      replaced.abort();
+    }
+  });
+  onAbort(signal, () => {
+    stopWatching();
+    replaced.abort();
+  });
+  return replaced.signal;
+}

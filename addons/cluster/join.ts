@@ -6,7 +6,7 @@ import { assertBoolean } from '../../internal/validators.ts';
 import { parseTimeout } from '../../raft/internal.ts';
 import { admit, isJoined, listsJoiner } from './admit.ts';
 import { callOnce, UnsupportedServerError } from './call-once.ts';
-import { findLeader, type Leader, ownLeader } from './find-leader.ts';
+import { findLeader, type Leader, ownLeader, untilReplaced } from './find-leader.ts';
 import { keepTrying } from './keep-trying.ts';
 import { dialAddress, type LocalServer } from './local-server.ts';
 import { type Addressee, IS_JOINED, JOIN, type JoinRequest } from './requests.ts';
@@ -95,7 +95,7 @@ export function join(
     async attempt(ended) {
       const leader = ownLeader(local) ?? (await findLeader(local, rollCall, seeds, ended));
       try {
-        await askLeader(local, leader, wish, ended);
+        await askLeader(local, leader, wish, untilReplaced(local, leader, ended));
       } catch (error) {
         if (!(error instanceof UnsupportedServerError)) throw error;
         // Otherwise, no member could restart during a migration or a rolling upgrade.

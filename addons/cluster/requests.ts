@@ -47,6 +47,8 @@ const readIdentity = objectOf({
   // Older releases omit these.
   isNew: optional(assertBoolean),
   configurationIndex: optional(assertIndex),
+  /** True if its latest configuration is a move without a closing entry. */
+  isMidMove: optional(assertBoolean),
   /** Its own address in its latest configuration. */
   listedAt: optional(assertString),
 });
@@ -105,6 +107,7 @@ export function identityOf({ raft, id, address, initializing }: LocalServer): Id
     leader: leader.address === '' ? null : leader,
     isNew,
     configurationIndex,
+    isMidMove: raft.access.moves.unfinishedIndex() > 0,
     listedAt: members.find((member) => member.id === id)?.address,
   };
 }

@@ -132,6 +132,58 @@ describe('servers that kept their data', () => {
   });
 });
 
+describe('a move that loses its leader', () => {
+  const indexOf = ({ raft }: RunningServer) => raft.status().configurationIndex;
+
+  /** Moves c, and returns once the leader a has appended that. */
+  async function movingC(options?: ServerOptions) {
+    const cluster = await setUp('abc', options);
+    const { sim, move, joinAll } = cluster;
+    const [a, b, z] = await move('==z');
+    if (a === undefined || b === undefined || z === undefined) throw new Error('expected three');
+    const before = indexOf(a);
+    const ended = await joinAll([z], ['sim:a', 'sim:b', 'sim:w']);
+    await sim.until(() => indexOf(a) > before);
+    return { ...cluster, a, b, z, ended, index: indexOf(a) };
+  }
+
+  it('heals if that leader moves too, while only it has the closing entry', async () => {
+    const { sim, a, b, z, index, move, joinAll, expectWhole } = await movingC();
+    await sim.until(() => indexOf(a) > index);
+    sim.cut([a], [b, z]);
+    await sim.run(100);
+    const all = await move('wbz', [a, b, z]);
+    expect(await (await joinAll(all, addressesOf(all)))()).toEqual([null, null, null]);
+    await expectWhole(all);
+  });
+
+  it('does not wait for the silent leader once there is another', async () => {
+    const { sim, a, b, z, ended, move, joinAll } = await movingC();
+    const all = await move('w==', [a, b, z]);
+    const startMs = sim.world.scheduler.nowMs;
+    await (await joinAll(all.slice(0, 1), addressesOf(all)))();
+    expect(await ended()).toEqual([null]);
+    expect(sim.world.scheduler.nowMs - startMs).toBeLessThan(5000);
+  });
+
+  it('can go on without it, even if only the moved voter knows of the commit', async () => {
+    const config = { ...DEFAULT_TIMEOUTS.config, leaderLeaseTimeout: 1000, maxAppendEntries: 1 };
+    const { sim, a, b, z, ended, index } = await movingC({ config });
+    const { network } = sim.world;
+    sim.cut([a], [z]);
+    network.cut(b.address, a.address);
+    await sim.begin(a, () => [1, 2, 3].map(() => a.raft.apply(Uint8Array.of(65)).error()));
+    await sim.until(() => b.raft.lastIndex() >= index + 3);
+    network.heal();
+    network.cut(a.address, b.address);
+    await sim.until(() => z.raft.commitIndex() >= index);
+    a.host.crash('power-loss');
+    await sim.run(15_000);
+    await sim.request(b, NAME_GONE, { clusterID: b.raft.clusterID(), ids: ['a'] });
+    expect(await ended()).toEqual([null]);
+  });
+});
+
 describe('a cloned cluster', () => {
   it('finds its originals, and does not campaign', async () => {
     const { sim, servers, joinAll, expectWhole } = await setUp();

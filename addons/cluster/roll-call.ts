@@ -82,8 +82,10 @@ export class RollCall {
     const roll = { found, gone };
     this.#receive(roll);
     const { isNeeded } = local.raft.access.moves.judge(roll);
-    const { configurationIndex: index } = self;
-    if (!isNeeded && peers.every((peer) => (peer.configurationIndex ?? index) === index)) return '';
+    // Another server may judge otherwise, if it has other members or may not know of a commit.
+    const agrees = ({ configurationIndex: index = self.configurationIndex, isMidMove }: Identity) =>
+      index === self.configurationIndex && !isMidMove;
+    if (!isNeeded && peers.every(agrees)) return '';
     const via = { id: self.id, address: self.listedAt ?? self.address };
     const tell = ({ id, address }: Found) =>
       callOnce(
@@ -132,7 +134,7 @@ export class RollCall {
     const ids = missing.map(escapeName);
     const command = cliCommand('members gone', this.#local.address, ...ids);
     const remedy = hasMajority
-      ? `If that is permanent, and no other server is a copy, run "${command}"`
+      ? `If that is permanent, and no other server is a copy or an old backup, run "${command}"`
       : 'Those that run are not a majority';
     return (
       'No majority of the voters is at its listed address, so every voter must run with its data, ' +

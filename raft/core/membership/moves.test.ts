@@ -192,7 +192,6 @@ describe('a server at an unlisted address', () => {
 
   it.each([
     ['lacks a voter', rollOf('a:1 b:2'), 0],
-    ['is not needed', rollOf('a:1 b:1 c:1'), 0],
     ['has found it elsewhere', rollOf('a:2 b:2 c:2'), 0],
     ['leaves no majority', rollOf('a:1', ['b', 'c']), 0],
     ['names it as gone', rollOf('b:2 c:2', ['a']), 0],
@@ -202,6 +201,19 @@ describe('a server at an unlisted address', () => {
     offerRoll(node, roll, 0);
     campaign(node, nowMs);
     expect(node.role).toBe(RaftState.Follower);
+  });
+
+  it('takes a roster although a majority stayed, unlike a listed server', () => {
+    const rosterOn = (node: NodeState, addresses: string) => {
+      offerRoll(node, rollOf(addresses), 0);
+      campaign(node);
+      return node.addresses.roster !== null;
+    };
+    const listed = guarded(newNode());
+    expect([rosterOn(unlisted(), 'a:1 b:1 c:1'), rosterOn(listed, 'a:1 b:1 c:2')]).toEqual([
+      true,
+      false,
+    ]);
   });
 
   it('uses a roll call for one candidacy', () => {

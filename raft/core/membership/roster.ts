@@ -55,7 +55,9 @@ function rosterOf(node: NodeState, roll: Roll): Roster | null {
   const { isNeeded, present, missing, hasMajority } = judgeRoll(node, roll);
   const isComplete = missing.every((id) => id !== node.self.id && roll.gone.includes(id));
   const isDistinct = new Set(present.values()).size === present.size;
-  if (!isNeeded || !isComplete || !hasMajority || !isDistinct) return null;
+  // A server at an unlisted address has no ordinary election, and may have the longest log.
+  const isUseful = isNeeded || formerAddress(node) !== null;
+  if (!isUseful || !isComplete || !hasMajority || !isDistinct) return null;
   return { addresses: present, gone: new Set(missing) };
 }
 
