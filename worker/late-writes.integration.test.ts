@@ -11,7 +11,7 @@ import { newWorkerFSM } from './worker-fsm.ts';
 /** `persist` awaits its header, and writes once more when the test broadcasts a message. */
 const MODULE = `data:text/javascript,${encodeURIComponent(`
   import { BroadcastChannel, isMainThread } from 'node:worker_threads';
-  export default ({ name, failsInThread }) => ({
+  export default ({ name, failsInThread, isUnhandled }) => ({
     apply() {},
     snapshot: () => ({
       async persist(sink) {
@@ -19,7 +19,8 @@ const MODULE = `data:text/javascript,${encodeURIComponent(`
         await sink.write(Uint8Array.of(1));
         const channel = new BroadcastChannel(name);
         channel.onmessage = () => {
-          sink.write(Uint8Array.of(2)).catch(() => {});
+          const written = sink.write(Uint8Array.of(2));
+          if (!isUnhandled) written.catch(() => {});
           channel.close();
         };
       },
@@ -57,5 +58,27 @@ describe.each<[string, (name: string) => Promise<FSM>, number]>([
     await expect(startSoleVoter(restarted, { store, snaps })).rejects.toMatchObject({
       code: 'ERR_STATE_CORRUPT',
     });
+  });
+});
+
+it('withdraws every partial build, although the first late write is an unhandled rejection', async () => {
+  const name = await temporaryDirectory(onTestFinished);
+  const snaps = await newFileSnapshotStore(name, 2, { write() {} });
+  const fsm = await withSnapshotWorker(MODULE, { name, isUnhandled: true }, UNVERIFIED);
+  const { raft } = await startSoleVoter(fsm, { snaps, config: { diskTimeout: 60_000 } });
+  for (let count = 1; count <= 2; count += 1) {
+    await raft.apply(new Uint8Array(2 ** 20));
+    await raft.snapshot();
+    expect(await snaps.list()).toHaveLength(count);
+  }
+
+  const channel = new BroadcastChannel(name);
+  onTestFinished(() => channel.close());
+  channel.postMessage('write');
+  while ((await snaps.list()).length > 0 && raft.status().snapshotWorkerFailure === null)
+    await setTimeout(1);
+  expect(raft.status()).toMatchObject({
+    snapshotFailure: { code: 'ERR_SNAPSHOT_CLOSED' },
+    snapshotWorkerFailure: null,
   });
 });

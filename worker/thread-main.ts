@@ -1,7 +1,7 @@
 /** The entry point of an FSM's worker thread. piscina calls the exported functions by name. */
 
 import { getPriority, setPriority } from 'node:os';
-import { platform } from 'node:process';
+import process, { platform } from 'node:process';
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '../internal/assert.ts';
@@ -13,7 +13,12 @@ import { LateCalls } from '../raft/late-calls.ts';
 import { type FSM, receivesConfigurations } from '../raft/ports/fsm.ts';
 import { SnapshotStoreError } from '../raft/ports/snapshot-store-error.ts';
 import { rebuildSnapshot } from '../raft/runtime/fsm/rebuild-snapshot.ts';
-import { MemorySink, persistFSM } from '../raft/runtime/snapshot/persist.ts';
+import {
+  lateWriteReporter,
+  MemorySink,
+  persistFSM,
+  writeOnly,
+} from '../raft/runtime/snapshot/persist.ts';
 import type { RestorableSnapshot } from '../raft/runtime/snapshot/restore-fsm.ts';
 import { FileSnapshotReader } from '../snapshot/file/file-snapshot-reader.ts';
 import type { StateFile } from '../snapshot/file/state-file.ts';
@@ -67,6 +72,20 @@ export const load: ThreadTasks['load'] = async (module) => {
 /** Shared by all builds, because they run the same code. */
 const lateCalls = new LateCalls(systemClock);
 
+function ignoreError(): void {}
+
+/**
+ * Returns the function to call after a late write. Its rejection is usually unhandled, which would stop
+ * this thread before the other snapshots could show that they are partial too. Every later build fails
+ * anyway, so the thread ignores uncaught errors from then on.
+ */
+function lateWriteHandler(report: () => void): () => void {
+  return () => {
+    process.off('uncaughtException', ignoreError).on('uncaughtException', ignoreError);
+    report();
+  };
+}
+
 export const build: ThreadTasks['build'] = async (task) => {
   assert(createFSM !== undefined, 'a build was requested before the FSM module was loaded');
   const main = new StreamClient(task.port);
@@ -90,7 +109,7 @@ export const build: ThreadTasks['build'] = async (task) => {
       sink,
       signal,
       onProgress,
-      onLateWrite: lateWriteSender(task.lateWritePort),
+      onLateWrite: lateWriteHandler(lateWriteSender(task.lateWritePort)),
       lateCalls,
     });
     return await storeOperation(() => sink.finish());
@@ -131,7 +150,8 @@ async function initialBase(create: () => Promise<FSM>): Promise<RestorableSnapsh
   }
   initialState = create().then(async (fsm) => {
     const memory = new MemorySink();
-    await persistFSM(fsm, memory);
+    const onLateWrite = lateWriteHandler(lateWriteReporter(memory, lateCalls));
+    await persistFSM(fsm, writeOnly(memory, onLateWrite));
     return memory;
   });
   // Ignore a failure here: only later builds use the initial state, and they report the error.
