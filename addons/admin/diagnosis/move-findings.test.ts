@@ -33,7 +33,7 @@ function waiting(id: string, ids: string) {
 it('advises only to wait while every moved voter is present', () => {
   const [a, b, c] = [...'abc'].map((id) => waiting(id, 'abc'));
   const text = describeCluster({ a, b, c });
-  expect(text).toMatch(/^DOWN\nvoters-moved: The address of a, b, c has changed\. wait: [^\n]*$/);
+  expect(text).toMatch(/^DOWN\nvoters-moved: a, b, c have moved\. wait: [^\n]*$/);
   expect(text).not.toMatch(/recover|reset|remove|gone/);
 });
 
@@ -54,6 +54,14 @@ it('does not call a voter gone that only the seeds omit', () => {
   const text = describeCluster({ a: waiting('a', 'ab'), b: waiting('b', 'ab'), c });
   expect(text).toContain('c runs at 10.0.0.3:7400: add it to the seeds');
   expect(text).not.toMatch(/members gone|recover/);
+});
+
+it('suggests the command for a voter that was found, but had lost its data', () => {
+  const [a, b, c] = [...'abc'].map((id) => {
+    const status = waiting(id, 'abc');
+    return { ...status, isNew: id === 'c', rollCall: { ...status.rollCall, missing: ['c'] } };
+  });
+  expect(describeCluster({ a, b, c })).toContain('members gone new-a:7400 c`');
 });
 
 it('puts a second cluster before the command that would revive the first', () => {

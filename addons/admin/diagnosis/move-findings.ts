@@ -21,7 +21,9 @@ function formerAddress({ reference }: ClusterView, { id, status }: ServerView): 
 
 /** Returns the missing voters that do run with their data, which `members gone` must not name. */
 export function overlookedVoters({ servers }: ClusterView, roll: RollCallView): ServerView[] {
-  return servers.filter(({ id, isWorking }) => isWorking && roll.missing.includes(id));
+  // A voter that was found is missing only if it has lost its data, which it may not know itself.
+  const unseen = roll.missing.filter((id) => !roll.found.some((one) => one.id === id));
+  return servers.filter(({ id, isWorking }) => isWorking && unseen.includes(id));
 }
 
 /** The advice for a voter that runs, but that a roll call has not found. */
@@ -52,13 +54,15 @@ function missingAdvice(cluster: ClusterView, roll: RollCallView): Advice[] {
 /** Reports a cluster whose moved voters wait for a leader. */
 export function rollCallFinding(cluster: ClusterView, roll: RollCallView): Finding {
   const { reporter, found, missing } = roll;
-  const moved = found.filter(({ id, address }) =>
-    reporter.members.every((member) => member.id !== id || member.address !== address),
+  const moved = reporter.members.filter(({ id, address }) =>
+    found.some((one) => one.id === id && one.address !== address),
   );
-  const who = moved.map(({ id }) => id).join(', ') || 'voters';
+  // The reporter may have stored the new addresses already.
+  const names = moved.map(({ id }) => id).join(', ') || 'Voters';
+  const who = `${names} ${moved.length === 1 ? 'has' : 'have'} moved`;
   const finding = { code: 'voters-moved', id: '' };
   if (missing.length > 0) {
-    const cause = `The address of ${who} has changed, and the election waits for ${missing.join(', ')}.`;
+    const cause = `${who}, and the election waits for ${missing.join(', ')}.`;
     return {
       ...finding,
       cause,
@@ -69,7 +73,7 @@ export function rollCallFinding(cluster: ClusterView, roll: RollCallView): Findi
     'wait: every voter has been found, so they elect a leader within seconds',
     `if this persists, read their logs, and check that one moved server's seeds name every voter. ${SEE}`,
   ];
-  return { ...finding, cause: `The address of ${who} has changed.`, advice };
+  return { ...finding, cause: `${who}.`, advice };
 }
 
 /** Precedes advice to recover: where one server has moved, those that seem lost may have too. */
