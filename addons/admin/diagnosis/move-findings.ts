@@ -46,8 +46,8 @@ function missingAdvice(cluster: ClusterView, roll: RollCallView): Advice[] {
   return [
     ...(foreign.length > 0 ? [`first follow the advice for ${foreign.join(', ')}`] : []),
     start,
-    `otherwise, make sure that no server runs with the data of ${names}, and that no moved server ` +
-      `is a copy of one that still runs. Then run ${gone}. No writes will be lost`,
+    `otherwise, make sure that no server runs with the data of ${names}, and that no running server ` +
+      `is a copy or an older backup. Then run ${gone}. No writes will be lost`,
   ];
 }
 

@@ -134,7 +134,7 @@ describe('a moved cluster whose other voters are a majority', () => {
   it('changes nothing unless the operator names exactly the missing voters, and agrees', async () => {
     const { before, running, at } = await moved('abcde', 'axx--');
     const gone = (...args: string[]) => run('members', 'gone', at, ...args);
-    expect(await gone('d', 'e', '--dry-run', '-y')).toMatch(/^0: .*GONE.*nothing was changed/s);
+    expect(await gone('d', 'e', '--dry-run', '-y')).toMatch(/^0: .*older backup.*nothing was/s);
     expect(await gone('d', 'e')).toMatch(/^2: .*add --yes/s);
     expect(await quorateWithInput([false], 'members', 'gone', at, 'd,e', 'd')).toMatchObject({
       code: 1,

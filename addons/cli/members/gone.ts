@@ -100,8 +100,8 @@ function formatPlan(cluster: ClusterView, { reporter, found, missing }: RollCall
   return [
     ...formatTable([['voter', 'listed at', 'runs at'], ...rows]),
     `The voters that run are a majority, and will elect a leader without ${names}. No writes will be lost.`,
-    `Continue only if no server runs with the data of ${names}, and no moved server is a copy of one that ` +
-      'still runs. Otherwise, two clusters may accept writes (split brain).',
+    `Continue only if no server runs with the data of ${names}, and no running server is a copy or an ` +
+      'older backup. Otherwise, writes may be lost, or two clusters may accept them (split brain).',
     ...splitBrainMembers(cluster).map(
       ({ id, address }) =>
         `warning: the ${id} at ${address} is in another cluster. If it was recovered from this one, do not continue.`,
