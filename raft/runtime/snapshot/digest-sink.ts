@@ -33,7 +33,7 @@ export class DigestSink extends MemorySink {
     return this.sizeBytes > this.#maxKeptBytes;
   }
 
-  /** True if the snapshot begins like the output of `v8.serialize`. */
+  /** True if the snapshot looks like the output of one call of `v8.serialize`. */
   get isV8(): boolean {
     return this.#isV8;
   }
@@ -60,7 +60,9 @@ export class DigestSink extends MemorySink {
 
   protected override accept(chunk: Uint8Array, offset: number): void {
     this.#crc = crc32(chunk, 0, chunk.length, this.#crc);
+    // A second header shows a stream of records, which is not whole in memory.
     if (offset === 0) this.#isV8 = looksLikeV8(chunk);
+    else if (this.#isV8 && !this.isLarge && looksLikeV8(chunk)) this.#isV8 = false;
     if (this.isLarge && !this.#isV8) this.chunks.length = 0;
     else super.accept(chunk, offset);
   }
