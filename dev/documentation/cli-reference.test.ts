@@ -44,11 +44,12 @@ it('has every stable subcommand and option, and the runbooks need no others', as
     .replaceAll('--dry-run=client', ''); // a flag of kubectl
   const isUsed = (name: string) =>
     new RegExp(`${name.startsWith('--') ? '' : 'quorate '}${name}(?![\\w-])`).test(runbooks);
-  // All but --json apply only to replicas.
+  // All but --json apply only to replicas or to serveCluster, which are experimental.
   expect([...names].filter((name) => !stable.has(name) && isUsed(name)).sort()).toEqual([
     '--json',
     '--map',
     '--tokens-above',
     'init',
+    'members gone',
   ]);
 });
