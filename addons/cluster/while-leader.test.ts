@@ -96,6 +96,33 @@ it('aborts the job of a leader that is partitioned', async () => {
   expect(runs.map((signal) => signal.aborted)).toEqual([true]);
 });
 
+it('runs again if a call of the job timed out while its leader was frozen', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b, c } = await sim.three();
+  const { runs } = await startJob(sim, a, async (signal) => {
+    for (;;) await a.apply('x', { signal, timeout: 300 });
+  });
+  await sim.run(30);
+  a.process.pause();
+  await sim.run(1000);
+  a.process.resume();
+  await sim.run(200);
+  await transfer(sim, b.raft.state() === RaftState.Leader ? b : c, a);
+  expect(runs.map((signal) => signal.aborted)).toEqual([true, false]);
+});
+
+it('runs again if a transfer made a call of the job fail', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three();
+  const { runs } = await startJob(sim, a, async () => {
+    for (;;) await a.raft.apply(new Uint8Array(1));
+  });
+  await sim.run(30);
+  await transfer(sim, a, b);
+  await transfer(sim, b, a);
+  expect(runs.map((signal) => signal.aborted)).toEqual([true, false]);
+});
+
 it('settles as a job that ends by itself does, and aborts what it left running', async () => {
   const sim = new SimulatedCluster();
   const a = await sim.found('a');

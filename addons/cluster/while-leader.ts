@@ -33,19 +33,33 @@ export async function whileLeader<T>(
     else end(new errors.ErrLeadershipLost());
   });
   const stopListening = onAbort(closing, () => end(closing.reason));
+  /** Waits for a barrier, which can also fail within a term, as during a transfer or a restore. */
+  const keepsLeading = async (signal: AbortSignal): Promise<boolean> => {
+    while (!signal.aborted && (await raft.barrier().error())) {
+      await sleep(clock, RETRY_INTERVAL_MS, signal);
+    }
+    return !signal.aborted;
+  };
+  const attempt = async (signal: AbortSignal): Promise<T> => {
+    try {
+      return await job(signal);
+    } catch (error) {
+      // After a freeze or in a transfer, the job's calls fail before the node steps down.
+      await keepsLeading(signal);
+      throw error;
+    }
+  };
   let warning: TimerHandle | undefined;
   try {
     while (!closing.aborted) {
       run = new AbortController();
       const { signal } = run;
       if (!leads) await new Promise<void>((woken) => (wake = woken));
-      // A barrier also fails within a term, as during a transfer or a restore.
-      else if (await raft.barrier().error()) await sleep(clock, RETRY_INTERVAL_MS, signal);
-      else if (!signal.aborted) {
+      else if (await keepsLeading(signal)) {
         const stopWarning = onAbort(signal, () => {
           warning = clock.setTimer(STUCK_MS, () => logger.warn({}, STUCK));
         });
-        const outcome = await runJob(signal, () => job(signal)).finally(stopWarning);
+        const outcome = await runJob(signal, () => attempt(signal)).finally(stopWarning);
         warning?.cancel();
         if (outcome !== null) return outcome.result;
       }
