@@ -6,9 +6,8 @@ import { resolvesWithin } from '../../internal/time/wait.ts';
 import { isError } from '../../internal/type-guards.ts';
 import { hasCode, wrapError } from '../../raft/internal.ts';
 import { INIT, INIT_TIMEOUT_MS } from '../admin/requests/init.ts';
-import { createHandler } from '../admin/requests/request.ts';
+import { createHandler, type Handler } from '../admin/requests/request.ts';
 import { identify, UnsupportedServerError } from './call-once.ts';
-import type { JoinOptions } from './join.ts';
 import { keepTrying } from './keep-trying.ts';
 import type { LocalServer } from './local-server.ts';
 import { type Identity, LEADER_TIMEOUT_MS } from './requests.ts';
@@ -136,27 +135,18 @@ export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future
 }
 
 /** Serves `quorate init`, with the seeds of the oldest `join` that still waits and wants a vote. */
-export function serveInit(local: LocalServer) {
-  const joins = new Map<Future<void>, Seeds>();
-  return {
-    /** Records a call of `join`, and returns its future. */
-    track(joining: Future<void>, seeds: Seeds, { nonvoter }: JoinOptions): Future<void> {
-      if (nonvoter !== true) joins.set(joining, typeof seeds === 'function' ? seeds : [...seeds]);
-      void joining.error().then(() => joins.delete(joining));
-      return joining;
-    },
-    handler: createHandler(INIT, async (_, caller) => {
-      local.logger.info({ caller: caller.name }, 'admin request: create the cluster');
-      assertNoEntries(local);
-      const [joining, seeds] = joins.entries().next().value ?? [];
-      if (joining === undefined || seeds === undefined) {
-        const text = `${local.id} is not waiting in join() as a voter, so it has no seeds to check`;
-        throw new RaftError('ERR_SERVER_NOT_READY', text);
-      }
-      await init(local, seeds, INIT_TIMEOUT_MS);
-      // The operator's next command expects a leader. The join ends once this server leads.
-      await resolvesWithin(local.clock, LEADER_TIMEOUT_MS, joining.error());
-      return null;
-    }),
-  };
+export function initHandler(local: LocalServer): Handler {
+  return createHandler(INIT, async (_, caller) => {
+    local.logger.info({ caller: caller.name }, 'admin request: create the cluster');
+    assertNoEntries(local);
+    const [joining, seeds] = [...local.joins].find(([, given]) => given !== null) ?? [];
+    if (!joining || !seeds) {
+      const text = `${local.id} is not waiting in join() as a voter, so it has no seeds to check`;
+      throw new RaftError('ERR_SERVER_NOT_READY', text);
+    }
+    await init(local, seeds, INIT_TIMEOUT_MS);
+    // The operator's next command expects a leader. The join ends once this server leads.
+    await resolvesWithin(local.clock, LEADER_TIMEOUT_MS, joining.error());
+    return null;
+  });
 }

@@ -5,6 +5,12 @@ import { RaftState } from '../../index.ts';
 const leave = (sim: SimulatedCluster, server: RunningServer, timeout?: number) =>
   sim.call(server, () => server.cluster.leave(timeout));
 
+/** Makes a slow server receive the log a few entries at a time. */
+const ONE_BY_ONE = { maxAppendEntries: 1, trailingLogs: 1000 };
+
+const writeMany = (sim: SimulatedCluster, server: RunningServer, length: number) =>
+  sim.call(server, () => Promise.all(Array.from({ length }, () => server.apply('x'))));
+
 async function five(seed?: number) {
   const sim = new SimulatedCluster(seed);
   const { a, b, c } = await sim.three();
@@ -170,7 +176,7 @@ it('does not fail the calls of a reset server that replays its own removal', asy
   const { a, b } = await sim.three({ config: { maxAppendEntries: 1 } });
   await leave(sim, b);
   b.host.crash('kill');
-  await sim.call(a, () => Promise.all(Array.from({ length: 300 }, () => a.apply('x'))));
+  await writeMany(sim, a, 300);
   const reset = await sim.start('reset', { id: 'b' });
   reset.host.disk.speed = { minSyncMs: 50, maxSyncMs: 50 };
   await sim.begin(reset, () => reset.cluster.join([a.address]));
@@ -178,6 +184,43 @@ it('does not fail the calls of a reset server that replays its own removal', asy
   const { result } = await sim.begin(reset, () => reset.apply('x'));
   expect(reset.members).toEqual(['a', 'c']);
   expect(await sim.settle(result)).toBe(301);
+});
+
+it('does not take a reset server for removed if it loses the leader during its replay', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b, c } = await sim.three({ config: ONE_BY_ONE });
+  const stale = await sim.joined('stale', a);
+  await leave(sim, b);
+  b.host.crash('kill');
+  await sim.run(100);
+  sim.cut([stale], [a, c]);
+  await writeMany(sim, a, 300);
+  const reset = await sim.start('reset', { id: 'b' });
+  reset.host.disk.speed = { minSyncMs: 50, maxSyncMs: 50 };
+  await sim.call(reset, () => reset.cluster.join([a.address], { nonvoter: true }));
+  await sim.until(() => reset.raft.access.wasRemoved('b'));
+  sim.cut([reset], [a, c]);
+  await sim.until(() => reset.raft.leader() === '');
+  expect([reset.members, a.members]).toEqual([
+    ['a', 'c', 'stale'],
+    ['a', 'b*', 'c', 'stale'],
+  ]);
+  await expect(leave(sim, reset, 1000)).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+});
+
+it('remembers that it has left when it receives an earlier configuration', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three({ config: ONE_BY_ONE });
+  await sim.joined('d', a);
+  b.host.disk.speed = { minSyncMs: 50, maxSyncMs: 50 };
+  await writeMany(sim, a, 150);
+  await sim.call(a, () => a.raft.demoteVoter('d'));
+  await writeMany(sim, a, 150);
+  await leave(sim, b);
+  expect(b.members).toEqual(['a', 'b', 'c', 'd']);
+  await sim.until(() => b.members.includes('d*'));
+  expect(b.members).toContain('b');
+  await expectRemoved(sim, b);
 });
 
 it('never lets a copy remove the original', async () => {

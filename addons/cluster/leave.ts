@@ -23,9 +23,9 @@ async function statusOf(local: LocalServer, server: LeaderInfo, signal: AbortSig
   throw new RaftError('ERR_PEER_ID_MISMATCH', `another server has the address of ${server.id}`);
 }
 
-/** Resolves with the first server that `ask` succeeds for, or else throws `ERR_NO_LEADER`. */
-function firstOf<T>(servers: readonly T[], ask: (server: T) => Promise<unknown>, failure: string) {
-  return Promise.any(servers.map((server) => ask(server).then(() => server))).catch(() => {
+/** Resolves with the first answer, or else throws `ERR_NO_LEADER`. */
+function firstOf<T>(answers: readonly Promise<T>[], failure: string): Promise<T> {
+  return Promise.any(answers).catch(() => {
     throw new RaftError('ERR_NO_LEADER', failure);
   });
 }
@@ -41,8 +41,11 @@ async function handOver(local: LocalServer, service: LeaderService, signal: Abor
     followers.some((one) => one.id === voter.id && one.matchIndex >= commitIndex),
   );
   // The node's own choice could be a Go server, which this one cannot ask for the removal.
-  const failure = 'no voter with an admin API is ready to take over the leadership';
-  const next = await firstOf(current, (voter) => statusOf(local, voter, signal), failure);
+  const ready = current.map((voter) => statusOf(local, voter, signal).then(() => voter));
+  const next = await firstOf(
+    ready,
+    'no voter with an admin API is ready to take over the leadership',
+  );
   await service.whileIdle(async () => {
     signal.throwIfAborted();
     await raft.leadershipTransferToServer(next.id, next.address);
@@ -51,18 +54,19 @@ async function handOver(local: LocalServer, service: LeaderService, signal: Abor
   while (raft.leader() === '' && !signal.aborted) await sleep(clock, RETRY_INTERVAL_MS, signal);
 }
 
-/** Resolves once the removal has committed. */
+/** Resolves once the removal has committed, with an index after which nothing lists this server. */
 async function remove(local: LocalServer, service: LeaderService, signal: AbortSignal) {
   const { raft, id, address } = local;
   if (raft.state() === RaftState.Leader) await handOver(local, service, signal);
   const own = raft.status();
-  /** Returns the request for the removal, or `null` if `server` knows that it has committed. */
+  /** Returns the request for the removal, or an index if `server` knows that it has committed. */
   const changeAt = async (server: LeaderInfo) => {
     const status = await statusOf(local, server, signal);
     const { members, configurationIndex: index, commitIndex, clusterID, term } = status;
     const listed = members.find((member) => member.id === escapeName(id));
-    // An older configuration may predate this server's join.
-    if (!listed && index >= own.configurationIndex && index <= commitIndex) return null;
+    // An older configuration may predate this server's join. So may its own, while it catches up.
+    const isRecent = index >= own.configurationIndex && (!own.isNew || status.leader === status.id);
+    if (!listed && isRecent && index <= commitIndex) return index;
     // A copy of a member must not remove the original.
     if (listed?.address !== printable(address)) {
       throw new RaftError('ERR_CONFIGURATION_CHANGED', `${server.id} does not list ${address}`);
@@ -72,19 +76,23 @@ async function remove(local: LocalServer, service: LeaderService, signal: AbortS
   if (!raft.access.wasRemoved(id)) assertMember(local);
   if (raft.leader() === '') {
     // No leader contacts a removed server, so after a lost response it must ask the others.
-    const confirm = async (server: LeaderInfo) => (await changeAt(server)) && Promise.reject();
-    return void (await firstOf(own.members, confirm, 'no leader is known'));
+    const confirm = async (server: LeaderInfo) => {
+      const index = await changeAt(server);
+      return typeof index === 'number' ? index : Promise.reject();
+    };
+    return await firstOf(own.members.map(confirm), 'no leader is known');
   }
   const leader = requireLeader(raft, 'no leader is known');
   // The leader would remove itself, and might shut down.
   if (leader.id === id) throw new RaftError('ERR_LEADER', 'this server leads again');
   const change = await changeAt(leader);
-  if (change === null) return;
+  if (typeof change === 'number') return change;
   // A leader that has failed would hold the request for as long as the whole call may take.
   const lost = newDeferred<never>();
   const stop = watchLeader(raft, () => lost.reject(new errors.ErrLeadershipLost()));
   const changed = callOnce(local, dialAddress(local, leader), CHANGE_MEMBERS, change, signal);
   await Promise.race([changed, lost.promise]).finally(stop);
+  return change.configurationIndex;
 }
 
 /** See `ClusterMember.leave`. */
@@ -95,9 +103,7 @@ export function leave(local: LocalServer, service: LeaderService, timeout: Timeo
     waiting: 'waiting to leave the cluster',
     finalCodes: ['ERR_NO_QUORUM', 'ERR_UNSUPPORTED_PROTOCOL'],
     async attempt(ended) {
-      if (isRemoved(local)) return;
-      await remove(local, service, ended);
-      local.removedAfter = local.raft.status().configurationIndex;
+      if (!isRemoved(local)) local.removedAfter = await remove(local, service, ended);
     },
   });
   // A leader that someone else removes meanwhile shuts down.

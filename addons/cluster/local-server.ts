@@ -1,6 +1,7 @@
-import type { LeaderInfo, Raft, ServerAddress, ServerID } from '../../index.ts';
+import type { Future, LeaderInfo, Raft, ServerAddress, ServerID } from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { AdminTarget } from '../admin/requests/request.ts';
+import type { Seeds } from './seeds.ts';
 
 /** This server. */
 export interface LocalServer extends Pick<AdminTarget, 'clock' | 'logger' | 'dialer'> {
@@ -14,9 +15,9 @@ export interface LocalServer extends Pick<AdminTarget, 'clock' | 'logger' | 'dia
   readonly closing: AbortSignal;
   /** How many `init` calls are checking the other servers, or writing the first entry. */
   initializing: number;
-  /** How many `join` calls are pending. */
-  joining: number;
-  /** Its configuration index when another server confirmed its removal; `null` if none has. */
+  /** The pending `join` calls, oldest first, with the seeds of those that ask for a vote. */
+  readonly joins: Map<Future<void>, Seeds | null>;
+  /** If another server confirmed its removal, only a configuration after this index undoes that. */
   removedAfter: number | null;
 }
 
@@ -38,13 +39,14 @@ export function isMember({ raft, id }: LocalServer): boolean {
 export function isRemoved(local: LocalServer): boolean {
   const { raft, id, removedAfter } = local;
   if (removedAfter === null && !raft.access.wasRemoved(id)) return false;
-  const { configurationIndex, commitIndex, lastIndex, leader } = raft.status();
+  const { configurationIndex, commitIndex, lastIndex, leader, isNew } = raft.status();
   const isListed = isMember(local);
   // It has been added again.
   if (isListed && configurationIndex > (removedAfter ?? 0)) local.removedAfter = null;
   if (isListed || removedAfter !== null) return local.removedAfter !== null;
-  // A server that was reset replays its own removal, but then receives further entries.
-  const isReplaying = local.joining > 0 || (leader !== '' && lastIndex > configurationIndex);
+  // A server that was reset or added again replays its own removal.
+  const isReplaying =
+    isNew || local.joins.size > 0 || (leader !== '' && lastIndex > configurationIndex);
   return configurationIndex <= commitIndex && !isReplaying;
 }
 

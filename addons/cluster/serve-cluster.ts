@@ -14,8 +14,8 @@ import type { ClusterMember, ClusterOptions } from './cluster-member.ts';
 import { Directory } from './directory.ts';
 import { DRAIN_INTERVAL_MS, drain } from './drain.ts';
 import { goneHandler } from './gone-voters.ts';
-import { init, serveInit } from './init.ts';
-import { join } from './join.ts';
+import { init, initHandler } from './init.ts';
+import { type JoinOptions, join } from './join.ts';
 import { LeaderRoute } from './leader-route.ts';
 import { LeaderService } from './leader-service.ts';
 import { leave } from './leave.ts';
@@ -23,17 +23,19 @@ import type { LocalServer } from './local-server.ts';
 import { encodeMeta } from './meta.ts';
 import { Reader } from './reader.ts';
 import { RollCall } from './roll-call.ts';
+import type { Seeds } from './seeds.ts';
 import { whileLeader } from './while-leader.ts';
 import { Writer } from './writer.ts';
 
 /** Room for the partly received batches of all followers. */
 const INCOMPLETE_BYTES = 256 * 1024 * 1024;
 
-/** After a restart, only a join can tell a server that its removal has committed. */
-function trackJoin(local: LocalServer, joined: Future<void>): Future<void> {
-  local.joining += 1;
+/** Records a `join`. After a restart, only that can tell a server that its removal has committed. */
+function trackJoin(local: LocalServer, joined: Future<void>, seeds: Seeds, wish: JoinOptions) {
+  const copy = typeof seeds === 'function' ? seeds : [...seeds];
+  local.joins.set(joined, wish.nonvoter ? null : copy);
   void joined.error().then((error) => {
-    local.joining -= 1;
+    local.joins.delete(joined);
     if (error === null) local.removedAfter = null;
     if (hasCode(error, 'ERR_REMOVED')) local.removedAfter = local.raft.status().configurationIndex;
   });
@@ -109,13 +111,12 @@ export function serveCluster<Meta extends object = Record<string, unknown>>(
     dialer,
     closing: closing.signal,
     initializing: 0,
-    joining: 0,
+    joins: new Map(),
     removedAfter: null,
   };
   const service = new LeaderService(local);
   const route = new LeaderRoute(local);
   const directory = new Directory<Meta>(local, route, meta);
-  const remoteInit = serveInit(local);
   const rollCall = new RollCall(local);
   const stopAccepting = () => closing.abort(new errors.ErrRaftShutdown());
   serveAdminWith(raft, {
@@ -126,7 +127,7 @@ export function serveCluster<Meta extends object = Record<string, unknown>>(
         ...service.handlers(),
         ...membershipHandlers(local),
         directory.handler,
-        remoteInit.handler,
+        initHandler(local),
         rollCall.handler,
         goneHandler(local, rollCall),
       ];
@@ -152,8 +153,7 @@ export function serveCluster<Meta extends object = Record<string, unknown>>(
   void raft.stopped.then(stopAccepting);
   return {
     init: (seeds, timeout) => init(local, seeds, readTimeout(timeout)),
-    join: (seeds, wish = {}) =>
-      trackJoin(local, remoteInit.track(join(local, rollCall, seeds, wish), seeds, wish)),
+    join: (seeds, wish = {}) => trackJoin(local, join(local, rollCall, seeds, wish), seeds, wish),
     apply: (command, timeout) => writer.apply(command, readTimeout(timeout)),
     readIndex: (timeout) => reader.readIndex(readTimeout(timeout)),
     leader: (timeout) => directory.leader(readTimeout(timeout)),
