@@ -1,6 +1,10 @@
 // Buffers are allocated outside V8's heap, so they barely fill the young generation, whose cheap
-// collections would free them. By default V8 instead starts a full collection whenever a few tens
-// of megabytes of buffers have accumulated, at a cost that grows with the application's heap.
+// collections would free them. They do count against the old generation's headroom: the growth that
+// V8 allows before the next full collection, whose cost rises with the application's heap.
+//
+// The headroom is not fixed. V8 sets it anew as it collects, and with a small heap and 4 KiB
+// commands, it can be as little as 14 MB. Under a steady load, a server therefore switches between
+// fewer than 50 and about 150 full collections per GiB of commands.
 
 import { isNodeJS } from './is-node-js.ts';
 
@@ -9,12 +13,12 @@ const EXTERNAL_MEMORY_FLAG = '--external-memory-accounted-in-global-limit';
 const NODE_MAJORS_WITH_FLAG = [24, 25, 26];
 
 /**
- * V8 sets the threshold of the next full collection in proportion to the live memory, which is
- * too low with a small heap. This much ballast raises it.
+ * V8 sets the headroom in proportion to the live memory, which leaves too little with a small heap.
+ * This much ballast raises it.
  */
 const BALLAST_BYTES = 64 << 20;
 /**
- * V8 caps that threshold according to the heap limit. Under a low cap, the ballast leaves no room
+ * V8 caps the headroom according to the heap limit. Under a low cap, the ballast leaves no room
  * for other buffers, and costs up to 60% of the throughput. V8 reports only the sum of both
  * generations' limits. On Node.js 24, 256 MiB corresponds to `--max-old-space-size=64`.
  */
@@ -52,12 +56,12 @@ export let filler: readonly unknown[] = [];
  * of writes in flight, it gave up to 1.6 times the throughput on Node.js 24, depending on the
  * machine, and cost each server up to about 200 MB. It gained less on Node.js 26.
  *
- * By default, V8 collects the entire heap whenever a few tens of megabytes of buffers accumulate.
- * That limits throughput under heavy load, and with a large heap, the pauses can trigger leader
- * elections. This function raises the threshold in two ways:
+ * V8 collects the entire heap when new objects and buffers have used up the old generation's
+ * headroom, which can be as little as 14 MB. That limits throughput under heavy load, and with a
+ * large heap, the pauses can trigger leader elections. This function adds headroom in two ways:
  *
- * - It sets V8's `--external-memory-accounted-in-global-limit` flag, which scales the threshold
- *   with the memory in use.
+ * - It sets V8's `--external-memory-accounted-in-global-limit` flag, so that the headroom scales
+ *   with all the memory in use, including buffers.
  * - It keeps an untouched 64 MiB `ArrayBuffer`, which Go programmers know as a memory ballast, to
  *   add to the memory in use. The ballast adds 64 MiB to `external` and `arrayBuffers` in
  *   `process.memoryUsage()`, but nothing to `rss` or `heapUsed`. It is omitted if V8's heap limit
@@ -94,6 +98,9 @@ function oldGenerationBytes(): number {
  * Allocates garbage in proportion to a short-lived buffer, so that a young-generation collection
  * frees the buffer before V8 resorts to a full one. Does nothing after {@link tuneGC}.
  *
+ * This works only if the young generation fills before the buffers use up the old generation's
+ * headroom. While that headroom is small, full collections come first, and the garbage is wasted.
+ *
  * With commands of 64 KiB, this reduced garbage collection from 31% to 15% of a follower's CPU time.
  *
  * With a large heap it allocates three times as much, to prevent a series of full collections, each
@@ -109,8 +116,6 @@ export function fillYoungHeap(bufferBytes: number): void {
     hasLargeHeap = oldGenerationBytes() >= LARGE_HEAP_BYTES;
     bytesUntilMeasurement = MEASUREMENT_INTERVAL_BYTES;
   }
-  // One heap byte per buffer byte: Node.js 24 grows the young generation to 64 MiB, which has to
-  // fill up before the buffers reach V8's threshold of 64 MiB.
   const factor = hasLargeHeap ? LARGE_HEAP_FACTOR : 1;
   const totalBytes = Math.min(factor * bufferBytes, MAX_FILLED_BYTES);
   for (let bytes = 0; bytes < totalBytes; bytes += FILLER_BYTES) filler = FILLER.slice();

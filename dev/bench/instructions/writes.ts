@@ -110,7 +110,7 @@ async function beginCount(): Promise<void> {
 await writeAll(load.warmUpWrites, load.writers);
 // The first child process deoptimizes Node's own code, which must not happen in `beginCount`.
 await once(spawn('vgdb', ['--help'], { stdio: 'ignore' }), 'exit');
-// V8 collects after 64 MB of new buffers. Some code is optimized again afterward.
+// Buffers could otherwise cause a collection during the count. Some code is optimized again.
 globalThis.gc?.();
 await writeAll(load.writes / 2, load.writers);
 // Exclude JIT compilation from the count.
