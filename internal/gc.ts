@@ -54,7 +54,8 @@ export let filler: readonly unknown[] = [];
  *
  * It helps most with a large heap, such as millions of live objects. With a small heap and hundreds
  * of writes in flight, it gave up to 1.6 times the throughput on Node.js 24, depending on the
- * machine, and cost each server up to about 200 MB. It gained less on Node.js 26.
+ * machine, and cost each server up to about 200 MB. It gained less on Node.js 26. A node that needs
+ * it under large commands logs a warning, and sets `needsGCTuning` in its status.
  *
  * V8 collects the entire heap when new objects and buffers have used up the old generation's
  * headroom, which can be as little as 14 MB. That limits throughput under heavy load, and with a
@@ -77,10 +78,19 @@ export function tuneGC(): boolean {
   if (ballast === null && supportsFlag()) {
     const v8 = globalThis.process.getBuiltinModule('node:v8');
     v8.setFlagsFromString(EXTERNAL_MEMORY_FLAG);
-    const hasRoom = v8.getHeapStatistics().heap_size_limit > SMALL_HEAP_LIMIT_BYTES;
-    ballast = new ArrayBuffer(hasRoom ? BALLAST_BYTES : 0);
+    ballast = new ArrayBuffer(hasRoomForBallast() ? BALLAST_BYTES : 0);
   }
   return ballast !== null;
+}
+
+/** True if this thread has not called {@link tuneGC}, and the call would have its full effect. */
+export function canTuneGC(): boolean {
+  return ballast === null && supportsFlag() && hasRoomForBallast();
+}
+
+function hasRoomForBallast(): boolean {
+  const v8 = globalThis.process.getBuiltinModule('node:v8');
+  return v8.getHeapStatistics().heap_size_limit > SMALL_HEAP_LIMIT_BYTES;
 }
 
 function supportsFlag(): boolean {

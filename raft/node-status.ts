@@ -99,6 +99,12 @@ export interface NodeStatus {
    * timers, so it can miss a pause shorter than two heartbeat timeouts.
    */
   readonly eventLoopDelayMs: number;
+  /**
+   * True for 15 minutes after full garbage collections have paused the server for over 10% of a
+   * minute, under commands larger than 1 KiB. Call `tuneGC()` at startup. Always false after that
+   * call, on a runtime where it does nothing, and with a heap limit of 256 MiB or less.
+   */
+  readonly needsGCTuning: boolean;
   /** Free bytes on the log's disk; `null` if the store does not report it. */
   readonly diskFreeBytes: number | null;
   /**

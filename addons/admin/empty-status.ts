@@ -27,6 +27,7 @@ export const EMPTY_NODE_STATUS: NodeStatus = {
   applyLagMs: 0,
   commitLatencyMs: null,
   eventLoopDelayMs: 0,
+  needsGCTuning: false,
   diskFreeBytes: null,
   diskStall: null,
   certificateExpiryMs: null,

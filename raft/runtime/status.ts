@@ -44,6 +44,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     applyLagMs: delays.applyLagMs(),
     commitLatencyMs: leadership === null ? null : delays.commitMs.value,
     eventLoopDelayMs: delays.eventLoopDelayMs(),
+    needsGCTuning: fsm.gcWatch.needsTuning,
     diskFreeBytes: dependencies.logs.diskReport?.freeBytes() ?? null,
     diskStall: runner.watchdog.stall,
     certificateExpiryMs: dependencies.trans.certificateExpiry?.getTime() ?? null,

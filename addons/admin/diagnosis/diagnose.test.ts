@@ -209,6 +209,7 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
   ],
   'a partitioned follower': [{ a: lost('i/o timeout') }, 'AT RISK server-partitioned:c'],
   'a past event loop stall': [{ b: { eventLoopDelayMs: 1500 } }, 'HEALTHY (event-loop-blocked:b)'],
+  'frequent full collections': [{ b: { needsGCTuning: true } }, 'HEALTHY (gc-untuned:b)'],
   'a snapshot that the state machine cannot restore': [
     { b: { snapshotWorkerFailure: { ...FAILED, code: 'ERR_FSM_RESTORE' } } },
     'AT RISK snapshot-unrestorable:b',

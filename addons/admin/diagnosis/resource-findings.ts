@@ -120,6 +120,15 @@ export function eventLoopStall({ id, eventLoopDelayMs }: AdminStatus): Problem |
   return { code: 'event-loop-blocked', cause, advice: [] };
 }
 
+/** Returns a note that recommends `tuneGC()`. The server is slower, but healthy. */
+export function untunedGC({ id, needsGCTuning }: AdminStatus): Problem | null {
+  if (!needsGCTuning) return null;
+  const cause =
+    `${id} recently spent over 10% of a minute in full garbage collections under large commands. ` +
+    'Call tuneGC() at startup: see docs/reference/benchmarks.md#garbage-collection.';
+  return { code: 'gc-untuned', cause, advice: [] };
+}
+
 /** Returns a note about a snapshot worker that has failed. Snapshots are still taken. */
 export function failedSnapshotWorker({ id, snapshotWorkerFailure }: AdminStatus): Problem | null {
   if (!snapshotWorkerFailure || snapshotWorkerFailure.code === 'ERR_FSM_RESTORE') return null;

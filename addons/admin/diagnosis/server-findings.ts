@@ -9,7 +9,12 @@ import { movedMember } from './move-findings.ts';
 import { catchingUp, progressProblems } from './progress-findings.ts';
 import type { CheckedServer, ProgressView } from './progress-view.ts';
 import { divergence } from './rejection-findings.ts';
-import { eventLoopStall, failedSnapshotWorker, resourceProblems } from './resource-findings.ts';
+import {
+  eventLoopStall,
+  failedSnapshotWorker,
+  resourceProblems,
+  untunedGC,
+} from './resource-findings.ts';
 
 const errorOf = ({ response }: ServerView): string =>
   'error' in response ? response.error : 'stopped';
@@ -297,5 +302,6 @@ export function serverNotes(cluster: ProgressView, server: CheckedServer): Findi
     server.isVoter ? null : catchingUp(cluster, server),
     server.status && eventLoopStall(server.status),
     server.status && failedSnapshotWorker(server.status),
+    server.status && untunedGC(server.status),
   ]);
 }

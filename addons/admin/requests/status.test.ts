@@ -46,6 +46,13 @@ it('reads the status of a server that sends no certificate warning time', () => 
   expect(status).toMatchObject({ certificateExpiryMs: 5, certificateWarningMs: null });
 });
 
+it('reads the status of a server that does not watch its garbage collector', () => {
+  const { needsGCTuning: _, ...sent } = EMPTY_STATUS;
+  const read = (status: object) => decodeBody('status', encodeBody(status), STATUS.readResult);
+  expect(read(sent).needsGCTuning).toBe(false);
+  expect(read({ ...sent, needsGCTuning: true }).needsGCTuning).toBe(true);
+});
+
 it('reads the status of a server that reports neither its mark nor emptied voters', () => {
   const { isNew: _, emptiedVoters: __, ...sent } = EMPTY_STATUS;
   const read = (status: object) => decodeBody('status', encodeBody(status), STATUS.readResult);

@@ -86,6 +86,7 @@ const readStatus = objectOf<AdminStatus>(
     applyLagMs: assertFiniteNumber,
     commitLatencyMs: orNull(assertFiniteNumber),
     eventLoopDelayMs: assertFiniteNumber,
+    needsGCTuning: assertBoolean,
     diskFreeBytes: orNull(assertFiniteNumber),
     diskStall: orNull(
       objectOf<DiskStall>({ operation: readPrintable, durationMs: assertFiniteNumber }),

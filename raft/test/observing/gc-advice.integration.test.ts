@@ -1,0 +1,76 @@
+import perfHooks from 'node:perf_hooks';
+import process from 'node:process';
+import v8 from 'node:v8';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger.ts';
+import { defaultConfig, newRaft } from '../../../index.ts';
+import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
+import { newInmemStore } from '../../../store/index.ts';
+import { newInmemTransport } from '../../../transport/index.ts';
+
+const { NODE_PERFORMANCE_GC_MAJOR, NODE_PERFORMANCE_GC_FLAGS_FORCED } = perfHooks.constants;
+const MIB = 2 ** 20;
+
+/** Imitates a runtime whose collections the test reports. */
+function fakeRuntime(versions: object, heapLimitMiB: number) {
+  const observers = new Set<(list: object) => void>();
+  class PerformanceObserver {
+    readonly observe: () => void;
+    readonly disconnect: () => void;
+    constructor(report: (list: object) => void) {
+      this.observe = () => observers.add(report);
+      this.disconnect = () => observers.delete(report);
+    }
+  }
+  const getHeapStatistics = () => ({ heap_size_limit: heapLimitMiB * MIB });
+  const fakes = new Map<string, object>([
+    ['node:perf_hooks', { constants: perfHooks.constants, PerformanceObserver }],
+    ['node:v8', { ...v8, getHeapStatistics }],
+  ]);
+  const getBuiltinModule = (id: string) => fakes.get(id) ?? process.getBuiltinModule(id);
+  vi.stubGlobal('process', { ...process, versions, getBuiltinModule });
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const pauseSevenSeconds = (flags: number): void => {
+    const detail = { kind: NODE_PERFORMANCE_GC_MAJOR, flags };
+    const entry = { startTime: 0, duration: 7000, toJSON: () => ({ detail }) };
+    for (const report of observers) report({ getEntries: () => [entry] });
+  };
+  return { observers, pauseSevenSeconds };
+}
+
+async function startLeader(logger: CapturingLogger) {
+  const timing = { heartbeatTimeout: 10, electionTimeout: 10, leaderLeaseTimeout: 10 };
+  const config = { ...defaultConfig(), ...timing, localID: 'a', logger };
+  const fsm = {
+    apply() {},
+    snapshot: () => Promise.reject(new Error('no snapshot is due')),
+    async restore() {},
+  };
+  const store = newInmemStore();
+  const [address, transport] = newInmemTransport();
+  const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);
+  onTestFinished(async () => void (await raft.shutdown()));
+  await raft.bootstrapCluster({ servers: [{ id: 'a', address }] });
+  await raft.leaderCh().receive();
+  return raft;
+}
+
+it.each([
+  ['Node.js 24', { node: '24.0.0' }, 4096, true],
+  ['Node.js 24 with a small heap limit', { node: '24.0.0' }, 256, false],
+  ['Node.js 22', { node: '22.12.0' }, 4096, false],
+  ['Bun', { node: '24.3.0', bun: '1.3.0' }, 4096, false],
+])('recommends tuneGC() only if it helps: %s', async (_, versions, heapLimitMiB, helps) => {
+  const logger = new CapturingLogger();
+  const raft = await startLeader(logger);
+  const { observers, pauseSevenSeconds } = fakeRuntime(versions, heapLimitMiB);
+  const command = new Uint8Array(MIB);
+  for (let count = 0; count < 128; count += 1) await raft.apply(command);
+  pauseSevenSeconds(NODE_PERFORMANCE_GC_FLAGS_FORCED);
+  expect(raft.status().needsGCTuning).toBe(false);
+  pauseSevenSeconds(0);
+  expect(raft.status().needsGCTuning).toBe(helps);
+  expect(logger.lines.filter(({ message }) => message.includes('tuneGC'))).toHaveLength(+helps);
+  await raft.shutdown();
+  expect(observers.size).toBe(0);
+});
