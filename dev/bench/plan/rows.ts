@@ -244,16 +244,20 @@ function workerFSMRows(divisor: number): Row[] {
 }
 
 function largeHeapRows(divisor: number): Row[] {
-  const ballast = 2_000_000 / divisor;
   const customers = 1_000_000 / divisor;
-  const withBallast = {
+  const withBallast = (ballast: number) => ({
     ours: [fullyTuned({ ...node, ballast }), { ...node, ballast, isReference: true }],
     baselines: [{ ...go, ballast }, fullyTuned({ ...go, ballast })],
     hasLargeHeap: true,
-  };
+  });
+  const large = withBallast(2_000_000 / divisor);
   return [
     {
-      ...load('heap/4k', withBallast, 'write', 256, 4 * KIB),
+      ...load('heap/4k-medium', withBallast(250_000 / divisor), 'write', 256, 4 * KIB),
+      name: '256 writers, 4 KiB, medium heap',
+    },
+    {
+      ...load('heap/4k', large, 'write', 256, 4 * KIB),
       name: '256 writers, 4 KiB, large heap',
     },
     {
@@ -261,7 +265,7 @@ function largeHeapRows(divisor: number): Row[] {
       id: 'heap/install',
       name: `snapshot transfer, ${250 / divisor} MB`,
       bytes: 250e6 / divisor,
-      ...withBallast,
+      ...large,
     },
     {
       kind: 'service',

@@ -52,6 +52,11 @@ const SECTIONS = [
       'The same state machine in a worker thread and inline, with trivial commands and LMDB.',
   },
   {
+    title: 'Medium heap',
+    ids: /^heap\/4k-medium$/,
+    caption: 'Every process, in both languages, holds 250,000 additional live objects.',
+  },
+  {
     title: 'Large heap',
     ids: /^heap\/4k$/,
     caption: 'Every process, in both languages, holds two million additional live objects.',

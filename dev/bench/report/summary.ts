@@ -40,6 +40,7 @@ const PLAIN_NAMES = new Map([
   ['read/1', 'a single reader with a weaker guarantee'],
   ['slow/command', 'slow commands on the main thread'],
   ['service/lmdb', 'p99 latency with a large heap'],
+  ['heap/4k-medium', 'a medium heap'],
   ['heap/4k', 'a large heap'],
   ['heap/install', 'snapshot transfers with a large heap'],
 ]);
