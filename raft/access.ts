@@ -42,8 +42,8 @@ export interface NodeAccess extends StateSource {
   beforeHandover: (() => Promise<void> | undefined) | null;
   /** Wraps the node's logger in a filter. */
   filterLog(filter: (logger: Logger) => Logger): void;
-  /** Sets the listener that is called when `restore()` has replaced the state. */
-  onUserRestore(listener: () => void): void;
+  /** Calls `listener` when `restore()` has replaced the state. Returns a function that stops that. */
+  onUserRestore(listener: () => void): () => void;
   /** Sets the function that computes each follower's `peer_id` metric label. */
   labelPeers(labelOf: (peer: ServerID) => string): void;
   /** Sets or clears the barrier reader. Setting one after shutdown throws `ErrRaftShutdown`. */
@@ -78,7 +78,8 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
       if (runner.node.logger instanceof ComponentLogger) runner.node.logger.filter(filter);
     },
     onUserRestore(listener) {
-      runner.restores.onRestored = listener;
+      runner.restores.listeners.add(listener);
+      return () => void runner.restores.listeners.delete(listener);
     },
     labelPeers(labelOf) {
       runner.telemetry.labelOf = labelOf;

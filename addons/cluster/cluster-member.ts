@@ -106,12 +106,14 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
 
   /**
    * Starts `job` in each term that this server leads, once the FSM has applied every earlier entry.
-   * Its signal is aborted when the leadership ends or the node shuts down, and the next run waits
-   * until it has returned. Separate calls are independent. **It is not a lock:** a deposed leader's
-   * job can still be running when its successor's starts.
+   * Its signal is aborted when the leadership ends, the node shuts down, or a restore replaces the
+   * state, after which it starts again. The next run waits until it has returned. Separate calls are
+   * independent. **It is not a lock:** a deposed leader's job can still be running when its
+   * successor's starts.
    *
    * @returns the job's result or error, if it finished without being aborted; it then does not run
-   *   again. Resolves to `undefined` once the node shuts down and the job has returned
+   *   again. An error counts only once a barrier shows that this server still leads. Resolves to
+   *   `undefined` once the node shuts down and the job has returned
    */
   whileLeader<T>(job: (signal: AbortSignal) => MaybePromise<T>): Promise<T | undefined>;
 

@@ -161,7 +161,7 @@ export function serveCluster<Meta extends object = Record<string, unknown>>(
     leave: (timeout) => leave(local, service, readTimeout(timeout)),
     whileLeader(job) {
       assertJob(job);
-      return whileLeader(raft, local, job);
+      return whileLeader(raft, raft.access, local, job);
     },
   };
 }

@@ -44,6 +44,30 @@ it('runs every job in each term that its server leads, until the node shuts down
   }
 });
 
+it('starts again from the state that a restore has left', async () => {
+  const sim = new SimulatedCluster();
+  const { a } = await sim.three();
+  await sim.call(a, () => a.apply('kept'));
+  const backup = await sim.call(a, async () => {
+    const taken = a.raft.snapshot();
+    await taken;
+    return taken.open();
+  });
+  await sim.call(a, () => a.apply('discarded'));
+  const seen: string[] = [];
+  const { states } = await startJob(sim, a, (signal) => {
+    seen.push(a.fsm.applied.join());
+    return aborted(signal);
+  });
+  await sim.run(100);
+  await sim.call(a, () => a.raft.restore(backup.meta, backup.reader));
+  await sim.run(500);
+  expect([seen, states()]).toEqual([
+    ['kept,discarded', 'kept'],
+    ['ERR_ABORTED_BY_RESTORE', 'running'],
+  ]);
+});
+
 it('starts only once the FSM has applied the entries of earlier terms', async () => {
   const sim = new SimulatedCluster();
   const slow = newDeferred<void>();

@@ -1,4 +1,4 @@
-import { type MaybePromise, type RaftNode, RaftState } from '../../index.ts';
+import { type MaybePromise, type Raft, type RaftNode, RaftState } from '../../index.ts';
 import { onAbort } from '../../internal/abort.ts';
 import { ownError } from '../../internal/own-error.ts';
 import type { TimerHandle } from '../../internal/time/clock.ts';
@@ -16,6 +16,7 @@ const STUCK = 'a whileLeader() job ignores its aborted signal, and cannot restar
 /** See `ClusterMember.whileLeader`. */
 export async function whileLeader<T>(
   raft: RaftNode,
+  restores: Pick<Raft['access'], 'onUserRestore'>,
   { id, clock, logger, closing }: Pick<LocalServer, 'id' | 'clock' | 'logger' | 'closing'>,
   job: (signal: AbortSignal) => MaybePromise<T>,
 ): Promise<T | undefined> {
@@ -32,6 +33,8 @@ export async function whileLeader<T>(
     if (leads) wake();
     else end(new errors.ErrLeadershipLost());
   });
+  // A restore keeps the term, but replaces the state that the job started from.
+  const stopRestarting = restores.onUserRestore(() => end(new errors.ErrAbortedByRestore()));
   const stopListening = onAbort(closing, () => end(closing.reason));
   /** Waits for a barrier, which can also fail within a term, as during a transfer or a restore. */
   const keepsLeading = async (signal: AbortSignal): Promise<boolean> => {
@@ -69,6 +72,7 @@ export async function whileLeader<T>(
     return undefined;
   } finally {
     stopWatching();
+    stopRestarting();
     stopListening();
     // Whatever the job left running would not hear of the end of the term.
     run.abort();

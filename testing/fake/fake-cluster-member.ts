@@ -119,7 +119,7 @@ export class FakeClusterMember<Meta extends object = Record<string, unknown>>
   readonly whileLeader: ClusterMember['whileLeader'] = (job) => {
     assertJob(job);
     const local = { clock: systemClock, logger: silentLogger, closing: this.#closing.signal };
-    return whileLeader(this.#raft, { ...local, id: this.#raft.self.id }, job);
+    return whileLeader(this.#raft, this.#raft, { ...local, id: this.#raft.self.id }, job);
   };
 
   readonly leave: ClusterMember['leave'] = (timeout) => {

@@ -179,6 +179,7 @@ export class FakeRaft implements RaftNode {
   /** Resolves with `fatal` after the node has stopped. */
   readonly stopped: Promise<CodedError | null> = this.#stopped.promise;
   readonly #fsm: FSM;
+  readonly #restoreListeners = new Set<() => void>();
   readonly #self: LeaderInfo;
   readonly #role = new FakeRole(this);
   readonly #log = new FakeLog((error) => this.#stop(error));
@@ -225,6 +226,12 @@ export class FakeRaft implements RaftNode {
   /** @internal */
   get self(): LeaderInfo {
     return this.#self;
+  }
+
+  /** @internal See `NodeAccess.onUserRestore`. */
+  onUserRestore(listener: () => void): () => void {
+    this.#restoreListeners.add(listener);
+    return () => void this.#restoreListeners.delete(listener);
   }
 
   /** @internal Lets a follower accept a call, as if it had forwarded it to the leader. */
@@ -563,6 +570,7 @@ export class FakeRaft implements RaftNode {
     const replace = async (): Promise<void> => {
       if (this.#role.state === RaftState.Shutdown) return;
       await restoreFsm({ fsm: this.#fsm, logger: silentLogger }, { meta: nextMeta(), reader });
+      for (const listener of this.#restoreListeners) listener();
       const { index } = nextMeta();
       this.#log.lastIndex = index;
       this.#snapshotIndex = index;

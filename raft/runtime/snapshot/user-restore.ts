@@ -41,8 +41,8 @@ interface RestoreRequest {
 
 /** Copies snapshots passed to `Raft.restore`, as directed by `core/snapshot/restore.ts`. */
 export class UserRestores {
-  /** Called when a user's snapshot has replaced the state. */
-  onRestored: (() => void) | null = null;
+  /** Each is called when a user's snapshot has replaced the state. */
+  readonly listeners = new Set<() => void>();
   readonly #context: NodeContext;
   readonly #receiver: Pick<SnapshotReceiver, 'restore'>;
   readonly #fsm: FsmLoop;
@@ -121,7 +121,7 @@ export class UserRestores {
     const error = await this.#receiver.restore(sink, effect, confirm);
     if (error === null) {
       requested.abortEarlierCommands();
-      this.onRestored?.();
+      for (const listener of this.listeners) listener();
     }
     if (error === null || hasCode(error, 'ERR_FSM_RESTORE')) return error;
     return wrapError('ERR_SNAPSHOT', 'failed to close snapshot', error);
