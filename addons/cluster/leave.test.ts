@@ -67,6 +67,16 @@ it.each(['a', 'b'] as const)('refuses to cost the quorum by removing %s', async 
   expect(servers.a.members).toEqual(['a', 'b', 'c']);
 });
 
+it('keeps the leadership if a voter that the others need has long been down', async () => {
+  const sim = new SimulatedCluster();
+  const { a, c } = await sim.three();
+  c.host.crash('kill');
+  await sim.run(1000);
+  const term = a.raft.currentTerm();
+  await expect(leave(sim, a)).rejects.toThrow('Start or remove c first');
+  expect(a.raft.currentTerm()).toBe(term);
+});
+
 it.each([1, 2, 3, 4])(
   'lets two servers leave at once, leaving no write in doubt (seed %i)',
   async (seed) => {

@@ -5,7 +5,7 @@ import { newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { escapeName, printable } from '../../internal/text.ts';
 import { sleep } from '../../internal/time/wait.ts';
-import { errors, futureOf, votersOf } from '../../raft/internal.ts';
+import { errors, futureOf, majorityOf, votersOf } from '../../raft/internal.ts';
 import { CHANGE_MEMBERS } from '../admin/requests/members.ts';
 import { STATUS } from '../admin/requests/status.ts';
 import { requireLeader, watchLeader } from '../forwarding/leader.ts';
@@ -37,6 +37,17 @@ async function handOver(local: LocalServer, service: LeaderService, signal: Abor
     throw new RaftError('ERR_NO_QUORUM', `${id} cannot leave, because it is the last voter`);
   }
   const { followers, commitIndex } = raft.status();
+  // The successor would refuse too, but each attempt would cost an election.
+  const { electionTimeout } = raft.reloadableConfig();
+  const isDown = ({ id: voter }: LeaderInfo) =>
+    followers.some(
+      (one) => one.id === voter && one.failure && one.sinceLastContactMs > electionTimeout,
+    );
+  const down = others.filter(isDown).map((voter) => voter.id);
+  if (others.length - down.length < majorityOf(others.length)) {
+    const text = `${id} cannot leave, because the others would lack a quorum`;
+    throw new RaftError('ERR_NO_QUORUM', `${text}. Start or remove ${down.join(', ')} first`);
+  }
   const current = others.filter((voter) =>
     followers.some((one) => one.id === voter.id && one.matchIndex >= commitIndex),
   );
