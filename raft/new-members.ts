@@ -22,8 +22,8 @@ export function checkNewID(id: ServerID): void {
   if (visibleID(id) === id) return;
   throw new RaftError(
     'ERR_INVALID_CONFIGURATION',
-    `server ID "${escapeName(id)}" has a line break, a control character or surrounding spaces: ` +
-      'trim a value that comes from a file or a list',
+    `server ID "${escapeName(id)}" has a line break, an invisible character or surrounding spaces: ` +
+      'trim or retype a value that comes from a file or a list',
   );
 }
 

@@ -78,7 +78,8 @@ async function loadOrRecord(stable: StableStore, name: string, suffix: string): 
   if (identity.serverID !== '') return identity.serverID;
   if ((await step(() => readUint64(stable, KEY_CURRENT_TERM))) > 0) return name;
   const prefix = name.trim();
-  if (prefix === '' || visibleID(prefix) !== prefix) {
+  if (prefix === '') throwInvalid('name', 'a string that is not empty', name);
+  if (visibleID(prefix) !== prefix) {
     throwInvalid('name', 'one line of text without control characters', name);
   }
   const serverID = prefix + suffix;
