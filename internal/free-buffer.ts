@@ -1,6 +1,6 @@
-// V8 runs a full collection whenever a few tens of megabytes of buffers accumulate; see gc.ts. Code
-// that moves bulk data therefore frees each buffer that it has finished with. That is safe only if
-// user code has never seen the buffer, which ownership.ts decides.
+// Every unused buffer brings V8's next full collection closer; see gc.ts. Code that moves bulk data
+// therefore frees each buffer that it has finished with. That is safe only if user code has never seen
+// the buffer, which ownership.ts decides.
 
 import { invalidArgument } from './checks.ts';
 import { isNodeJS } from './is-node-js.ts';

@@ -260,6 +260,13 @@ describe('a moved cluster with a missing voter', () => {
     await expect(nameGone('c')).rejects.toThrow('Add it to the seeds');
   });
 
+  it('points to the data directory of a voter that runs empty', async () => {
+    const { sim, running, joinAll } = await waiting('abc', 'xy-');
+    const empty = await sim.start('z', { id: 'c' });
+    const [error] = await (await joinAll(running, addressesOf([...running, empty]), 6000))();
+    expect(error?.message).toContain('c runs at sim:z without its data');
+  });
+
   it('continues beside an emptied voter, which is then readmitted', async () => {
     const { sim, servers, running, joinAll, nameGone, expectWhole } = await waiting('abc', 'xy-');
     const [, , c = running[0]] = servers;

@@ -96,7 +96,11 @@ export class RollCall {
         signal,
       ).catch((error: unknown) => (isNeeded ? `cannot tell ${id}: ${asError(error).message}` : ''));
     const hints = await Promise.all(found.filter(({ id }) => id !== self.id).map(tell));
-    return [this.#hint(), ...hints].find((hint) => hint !== '') ?? '';
+    const hint = [this.#hint(), ...hints].find((one) => one !== '') ?? '';
+    const { missing = [] } = this.status() ?? {};
+    const empty = answers.find(({ id, lastIndex }) => lastIndex === 0 && missing.includes(id));
+    if (empty === undefined) return hint;
+    return `${empty.id} runs at ${empty.address} without its data: check its data directory. ${hint}`;
   }
 
   /** Keeps a copy from displacing a running member. Returns what stands in the way, or ''. */

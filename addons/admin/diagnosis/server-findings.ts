@@ -196,10 +196,13 @@ function addressTaken(cluster: ClusterView, server: ServerView): Problem {
  */
 function idMismatch({ reference }: ClusterView, { id, address, response }: ServerView): Problem {
   const actualID = idIn(response);
-  const lostData = [
-    `if ${id} lost its data or was reset, replace it with ${actualID}: follow ${RUNBOOKS.lostDisk}`,
-    NEW_ID_HINT,
-  ];
+  const isMember = reference?.members.some((member) => member.id === actualID) === true;
+  const likelyCause = isMember
+    ? [`if ${actualID} has moved there, neither has lost data: see ${RUNBOOKS.changedAddress}`]
+    : [
+        `if ${id} lost its data or was reset, replace it with ${actualID}: follow ${RUNBOOKS.lostDisk}`,
+        NEW_ID_HINT,
+      ];
   const condition = reference?.isReplica
     ? `if that is ${id} running under the wrong ID`
     : `only if that server runs on the original data directory of ${id}`;
@@ -207,7 +210,7 @@ function idMismatch({ reference }: ClusterView, { id, address, response }: Serve
     code: 'server-id-mismatch',
     cause: `${actualID} responds at ${address}, the address of ${id}.`,
     advice: [
-      ...(reference?.isReplica ? [] : lostData),
+      ...(reference?.isReplica ? [] : likelyCause),
       step(`${condition}, restart it with the ID ${id}`, ['start'], [id]),
       step(
         `otherwise point ${address} back to ${id}: check DNS and the ports. See ${RUNBOOKS.serverMismatch}`,
