@@ -59,7 +59,7 @@ export class MoveFaults {
     const original = oneOf(this.#random, atRest.filter(mayCopy));
     if (original === undefined) return false;
     const copy = machines.copy(original);
-    hosts.later(oneOf(this.#random, [0, 0, 0, 1000]), () => {
+    hosts.later(oneOf(this.#random, [0, 400, 1000]), () => {
       const { process } = original;
       const hiding = oneOf(this.#random, ['cut', 'cut', 'frozen', 'down', 'none']);
       if (hiding === 'cut') isolate(hosts, original);
@@ -71,26 +71,28 @@ export class MoveFaults {
     return true;
   }
 
-  /** Strikes at a `share` of the moves that are appended, and of the candidacies with a roster. */
+  /** Strikes at a `share` of the moves that are appended, and at some candidacies with a roster. */
   aim(share: number): Watcher {
     const { hosts } = this.#machines;
     const { facts } = hosts.world.checker;
-    const strike = (node: NodeView, act: (host: Host) => void): void => {
+    const strike = (node: NodeView, chance: number, act: (host: Host) => void): void => {
       const host = hosts.nodes.find((one) => one === node);
-      if (host !== undefined && this.#random.next() < share) hosts.later(0, () => act(host));
+      if (host !== undefined && this.#random.next() < chance) hosts.later(0, () => act(host));
     };
     return {
       writeIssued: (node, write) => {
         const { raft } = node;
         if (write.kind === 'keys' && write.writes.has('LastVoteTerm')) {
           const isCandidate = raft?.state() === RaftState.Candidate;
-          if (isCandidate && this.#hasStrayed(node)) strike(node, (host) => this.#atRoster(host));
+          // Few, or no candidate would get as far as its move.
+          if (isCandidate && this.#hasStrayed(node))
+            strike(node, share / 4, (host) => this.#atRoster(host));
         }
         if (write.kind !== 'store' || raft?.state() !== RaftState.Leader) return;
         for (const { type, index, term } of write.logs) {
           if (type !== LogType.LogConfiguration) continue;
           const moved = movedBy(facts, index, term).map(({ address }) => address);
-          if (moved.length > 0) strike(node, (leader) => this.#atMove(leader, moved));
+          if (moved.length > 0) strike(node, share, (leader) => this.#atMove(leader, moved));
         }
       },
     };
@@ -101,7 +103,7 @@ export class MoveFaults {
     const { hosts } = this.#machines;
     const side = hosts.nodes.filter((host) => host === leader || moved.includes(host.address));
     const others = this.#movable().filter((host) => !side.includes(host));
-    const kind = oneOf(this.#random, ['cut', 'cut', 'move', 'crash', 'late-cut']);
+    const kind = oneOf(this.#random, ['cut', 'cut', 'move', 'move', 'crash', 'late-cut']);
     this.#count(`${kind} at a move`);
     hosts.world.write?.('--', `${kind} at the move that ${leader.id} appends`);
     const delayMs = randomInteger(this.#random, 1, 15);
@@ -186,7 +188,7 @@ export class MoveFaults {
   }
 
   #crashKind(): CrashKind {
-    return oneOf<CrashKind>(this.#random, ['kill', 'power-loss']);
+    return oneOf<CrashKind>(this.#random, ['kill', 'kill', 'power-loss']);
   }
 
   #shuffled<T>(items: readonly T[]): T[] {

@@ -10,7 +10,7 @@ import type {
   ServerID,
 } from '../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
-import { LogType } from '../../../raft/ports/log.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
 import type { Facts } from '../../../testing/sim/checker/facts.ts';
 import type { Invariant } from '../../../testing/sim/checker/invariant-checker.ts';
 import { type EntryFact, IN_SNAPSHOT } from '../../../testing/sim/checker/log-facts.ts';
@@ -117,6 +117,21 @@ class QuorumRule {
     return `${what} was committed at ${index} by ${describe(holders)}, of ${describeServers(current)}`;
   }
 
+  /** Returns what is wrong with the acknowledgments that a leader keeps as it writes `entry`, or null. */
+  judgeMove({ id, raft, disk }: NodeView, entry: Log): string | null {
+    if (entry.type !== LogType.LogConfiguration) return null;
+    const followers = raft?.status().followers ?? [];
+    for (const moved of movedBy(this.#facts, entry.index, entry.term)) {
+      const index = followers.find((one) => one.id === moved.id)?.matchIndex ?? 0;
+      const term = disk.issued.termAt(index);
+      if (term === undefined) continue;
+      const isThere = (one: Place): boolean => one.id === moved.id && one.address === moved.address;
+      if (this.#holdersOf(index, term).some(isThere)) continue;
+      return `${id} counts entry ${index} for ${describe([moved])}, which has not stored it`;
+    }
+    return null;
+  }
+
   #holdersOf(index: number, term: number): Place[] {
     const holds = (image: DiskImage): boolean =>
       image.entry(index)?.term === term || image.snapshotIndex >= index;
@@ -161,6 +176,10 @@ export function quorumRule(context: RuleContext): Invariant {
       };
       return {
         started: (node) => rule.started(node),
+        writeIssued(node, write) {
+          if (write.kind !== 'store') return;
+          for (const entry of write.logs) report(rule.judgeMove(node, entry));
+        },
         writeSynced(node, { kind }) {
           if (kind === 'keys') rule.recordVote(node);
         },

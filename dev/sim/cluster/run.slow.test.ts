@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import { CallHistory } from './call-history.ts';
+import { plainMajority } from './plain-majority.ts';
 import { runCluster } from './run.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
 
 it('violates no invariant under random faults', async () => {
   const seen = new Set<string>();
@@ -9,17 +11,10 @@ it('violates no invariant under random faults', async () => {
     expect(violation, `seed ${seed}`).toBeNull();
     for (const name of counts.keys()) seen.add(name);
   }
-  const faults = [
-    'move',
-    'mass-move',
-    'rotation',
-    'refused copy',
-    'shutdown',
-    'long-pause',
-    'long-isolate',
-  ];
+  const moves = ['move', 'mass-move', 'rotation', 'cut at a move', 'refused copy', 'members gone'];
+  const faults = ['dead-voter', 'replaced-disk', 'long-pause', 'long-isolate'];
   const calls = ['reads', 'writes applied', 'writes not-applied', 'writes unknown'];
-  expect([...seen]).toEqual(expect.arrayContaining([...faults, ...calls]));
+  expect([...seen]).toEqual(expect.arrayContaining([...moves, ...faults, ...calls]));
 });
 
 it('reproduces a run from its seed, with or without tracing', async () => {
@@ -27,6 +22,36 @@ it('reproduces a run from its seed, with or without tracing', async () => {
   expect(await runCluster(1, 100)).toEqual(traced);
   expect(await runCluster(1)).toEqual({ ...traced, trace: [] });
 });
+
+it.each([
+  ['admin', false],
+  ['cluster', true],
+] as const)(
+  'finds that a node that serves %s waits for a moving voter: %s',
+  async (serves, waits) => {
+    const sim = new SimulatedCluster();
+    const a = await sim.found('a', {
+      serves,
+      config: { heartbeatTimeout: 5000, electionTimeout: 5000, leaderLeaseTimeout: 5000 },
+    });
+    const [b, c] = [await sim.start('b', { serves }), await sim.start('c', { serves })];
+    for (const { id, address } of [b, c]) await sim.call(a, () => a.raft.addVoter(id, address));
+    const problems: string[] = [];
+    const { checker } = sim.world;
+    checker.watch(plainMajority(false).watch(checker.facts, (problem) => problems.push(problem)));
+    await sim.restart(c, 'sim:moved');
+    const { configurationIndex } = a.raft.status();
+    await sim.begin(a, () => a.raft.addVoter('c', 'sim:moved').error());
+    await sim.until(() => a.raft.status().configurationIndex > configurationIndex);
+    sim.cut([a], [b]);
+    for (let count = 0; count < 8; count += 1) {
+      await sim.begin(a, () => a.raft.apply(new Uint8Array(1)).error());
+      await sim.run(50);
+    }
+    expect(problems.length > 0).toBe(waits);
+    expect(a.raft.commitIndex() < a.raft.lastIndex()).toBe(waits);
+  },
+);
 
 it('reports each kind of wrong history', () => {
   const rules: string[] = [];

@@ -15,24 +15,32 @@ import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster
 import { newWorld, randomStreams, type TracedWorld } from '../../../testing/sim/world/world.ts';
 import { drawReplicaProfile } from '../replica/profiles.ts';
 import { CallHistory } from './call-history.ts';
-import { type Host, Machines } from './machines.ts';
+import { Machines } from './machines.ts';
 import { MoveFaults } from './move-faults.ts';
+import { moveLease } from './move-lease.ts';
 import { Operator } from './operator.ts';
 import { plainMajority } from './plain-majority.ts';
 import { quorumRule } from './quorum-rule.ts';
 import { Service } from './service.ts';
 import { RunningServer } from './simulated-cluster.ts';
 
-const FAULT_PHASE_MS = 5000;
+const BUSY_FAULT_PHASE_MS = 5000;
+/** A move waits two seconds for each silent address, and a run should see several moves. */
+const FAULT_PHASE_MS = 12_000;
 /** The timeout for each wait outside the fault phase. */
 const WAIT_TIMEOUT_MS = 60_000;
 /** The fraction of runs whose faults begin before the cluster exists. */
 const EARLY_FAULTS_FRACTION = 0.3;
 /** The fraction of runs with three or more voters in which some are copied. */
 const COPIES_FRACTION = 0.4;
+/** A voter is lost only while the cluster is whole, which is rare once the faults have begun. */
+const EARLY_LOSS_FRACTION = 0.35;
+/** The fraction of runs with many calls and frequent faults. */
 const BUSY_FRACTION = 0.2;
 /** How often a wait checks its condition. Doing so after every event would dominate a run. */
 const POLL_MS = 20;
+/** With no snapshot and no stored commit index, a restart forgets that a move was committed. */
+const FORGETFUL = { snapshotThreshold: 8192, segmentBytes: 0 };
 /** These need a second cluster, a watched transport, or an operator who replaces disks. */
 const UNSUPPORTED_FAULTS: readonly FaultKind[] = [
   'wrong-address',
@@ -74,12 +82,10 @@ class ClusterRun {
     const nodes = oneOf(random, [3, 3, 3, 3, 3, 5, 5, 4, 2, 1]);
     this.#hasCopies = nodes >= 3 && random.next() < COPIES_FRACTION;
     this.#isBusy = random.next() < BUSY_FRACTION;
-    // A snapshot tells a restarted server that a move was committed.
-    const rareSnapshots = random.next() < 0.3 ? { snapshotThreshold: 8192 } : {};
-    const profile = drawReplicaProfile(random, { nodes, ...rareSnapshots });
+    const profile = drawReplicaProfile(random, { nodes, ...(random.next() < 0.35 && FORGETFUL) });
     const gone = new Set<ServerID>();
     const rule = quorumRule({ gone, idOf: (host) => this.#machines.idOf(host) });
-    const rules = [rule, plainMajority(true)];
+    const rules = [rule, moveLease(gone), plainMajority(true)];
     this.#world = newWorld({ seed, profile, rules, traceLines });
     this.#history = new CallHistory(this.#violated);
     this.#hosts = new SupervisedCluster(this.#world, (host, process) => this.#boot(host, process));
@@ -89,7 +95,7 @@ class ClusterRun {
     const count = (what: string): void => this.#history.count(what);
     this.#moves = new MoveFaults(this.#machines, count);
     this.#operator = new Operator(this.#machines, gone, count);
-    const everyMs = oneOf(random, [300, 600, 1200, 2400]);
+    const everyMs = oneOf(random, this.#isBusy ? [300, 600, 1200] : [1000, 2500, 4000]);
     const faults = this.#world.randomFor('faults');
     this.#injector = new FaultInjector(this.#hosts, faults, this.#drawFaults(), everyMs, null);
   }
@@ -100,10 +106,11 @@ class ClusterRun {
     if (this.#hasCopies || this.#random.next() >= EARLY_FAULTS_FRACTION) {
       await this.#waitFor('the cluster to form', () => this.#isWhole());
     }
-    checker.watch(this.#moves.aim(oneOf(this.#random, [0, 0.5, 1])));
+    checker.watch(this.#moves.aim(oneOf(this.#random, [0, 0.5, 0.8, 1])));
     if (this.#hasCopies) await this.#waitFor('a disk to copy', () => this.#moves.copy());
+    else if (this.#random.next() < EARLY_LOSS_FRACTION) this.#loseAnyVoter();
     this.#injector.start();
-    await this.#hosts.until(() => false, FAULT_PHASE_MS);
+    await this.#hosts.until(() => false, this.#isBusy ? BUSY_FAULT_PHASE_MS : FAULT_PHASE_MS);
     this.#injector.stop();
     this.#stopCopies();
     await this.#waitFor('every server to join', () => this.#isWhole());
@@ -126,20 +133,24 @@ class ClusterRun {
     const shared = drawSwarm<FaultKind>(random, swarmFaults).kinds.filter(
       (kind) => !UNSUPPORTED_FAULTS.includes(kind),
     );
-    const losses: ProgramFault[] = [
-      { name: 'replaced-disk', inject: ({ node }) => this.#lose(node, 'replace') },
-      { name: 'dead-voter', inject: ({ node }) => this.#lose(node, 'bury') },
-    ];
     const all: ProgramFault[] = [
       { name: 'shutdown', inject: ({ node, durationMs }) => this.#shutDown(node, durationMs) },
-      { name: 'move', inject: () => moves.moveOne() },
-      { name: 'mass-move', inject: () => moves.moveMany() },
-      { name: 'rotation', inject: () => moves.rotate() },
-      ...(this.#hasCopies ? [{ name: 'later-copy', inject: () => moves.copy() }] : losses),
       ...(['kill', 'pause', 'isolate'] as const).map(prolonged),
     ];
     const own = all.filter(() => random.next() < 0.7);
-    return [...shared, ...own, ...own];
+    const changes: ProgramFault[] = [
+      { name: 'move', inject: () => moves.moveOne() },
+      { name: 'mass-move', inject: () => moves.moveMany() },
+      { name: 'rotation', inject: () => moves.rotate() },
+      this.#hasCopies
+        ? { name: 'later-copy', inject: () => moves.copy() }
+        : { name: 'later-loss', inject: () => this.#loseAnyVoter() },
+    ];
+    const chosen = changes.filter(({ name }) => name === 'move' || random.next() < 0.6);
+    // Frequent other faults keep a move from getting as far as its entry.
+    const share = this.#isBusy ? 1 : oneOf(random, [0, 0.15, 0.5]);
+    const others = [...shared, ...own, ...own].filter(() => random.next() < share);
+    return [...others, ...chosen, ...chosen];
   }
 
   readonly #violated = (rule: string, message: string): void =>
@@ -202,11 +213,13 @@ class ClusterRun {
     return voters.length - 1 > dead.size + 1;
   }
 
-  #lose(node: SimNode, how: 'replace' | 'bury'): boolean {
-    const host = this.#machines.voters.find((one) => one === node);
+  #loseAnyVoter(): boolean {
+    const host = oneOf(this.#random, this.#machines.voters);
     if (host === undefined || !this.#canLoseVoter() || !this.#isWhole()) return false;
-    if (how === 'replace') this.#machines.replace(host);
+    const isReplaced = this.#random.next() < 0.4;
+    if (isReplaced) this.#machines.replace(host);
     else this.#machines.bury(host, oneOf(this.#random, ['kill', 'power-loss']));
+    this.#history.count(isReplaced ? 'replaced-disk' : 'dead-voter');
     return true;
   }
 
@@ -226,7 +239,7 @@ class ClusterRun {
   #restartMajority(): void {
     this.#world.write?.('--', 'only a majority restarts');
     while (this.#canLoseVoter()) {
-      const host: Host | undefined = oneOf(this.#random, this.#machines.voters);
+      const host = oneOf(this.#random, this.#machines.voters);
       if (host === undefined) break;
       this.#machines.bury(host, 'kill');
     }
