@@ -293,6 +293,7 @@ export class Facts {
     let prevTerm = node.disk.issued.termAt((logs[0]?.index ?? 0) - 1);
     for (const log of logs) {
       const { index, term, type, data } = log;
+      if (index === 1 && this.#newestTermLed === 0) this.#forgetLostBootstrap();
       if (this.entry(index, term) === undefined) {
         const fact = { index, term, type, data, hash: hashOfLog(log), prevTerm };
         this.#entries.set(index * TERM_LIMIT + term, fact);
@@ -303,6 +304,13 @@ export class Facts {
       }
       prevTerm = term;
     }
+  }
+
+  /** A crash may undo a bootstrap, and another server may then write a different first entry. */
+  #forgetLostBootstrap(): void {
+    if (this.nodes.some(({ disk }) => endOf(disk.issued).index > 0)) return;
+    this.#entries.clear();
+    this.#configurations.length = 0;
   }
 
   /** Records the leader of a term. */
