@@ -43,7 +43,7 @@ function requireRollCall(cluster: ClusterView, contact: AdminStatus, address: st
   throw refusal(`${contact.id} knows of no moved voter that waits in join()`, [
     'if voters have moved, pass the address of one. It must call serveCluster() and join(), ' +
       `and not run an older release: ${SEE}`,
-    `otherwise: ${status}`,
+    `if it has just started or lost its leader, retry in a few seconds. Otherwise: ${status}`,
   ]);
 }
 
