@@ -34,7 +34,9 @@ async function countInstructions({ name, writes }: CountedLoad): Promise<number>
     const file = join(directory, 'callgrind.out');
     const callgrind = ['--tool=callgrind', '--instr-atstart=no', `--callgrind-out-file=${file}`];
     const node = [process.execPath, ...V8_FLAGS, 'dist/dev/bench/instructions/writes.js'];
-    const program = new Program(['valgrind', '-q', ...callgrind, ...node, name, directory]);
+    // The count includes the exit, where freeing a CA bundle takes millions of instructions.
+    const { NODE_EXTRA_CA_CERTS: _, ...env } = process.env;
+    const program = new Program(['valgrind', '-q', ...callgrind, ...node, name, directory], env);
     if ((await program.exited) !== 0) throw new Error(`${name} has failed:\n${program.log}`);
     const total = Number(/^totals: (\d+)$/m.exec(await readFile(file, 'utf8'))?.[1]);
     if (!(total > 0)) throw new Error(`expected a count of Callgrind for ${name}, got ${total}`);
