@@ -55,7 +55,7 @@ function granted(node: NodeState, from: string, fields: object): boolean {
 
 function change(on: NodeState, what: Command, id: string, requestID = 5) {
   const requested = { command: what, serverID: id, serverAddress: `${id}:1`, prevIndex: 0 };
-  const change = { ...requested, unchecked: true };
+  const change = { ...requested, skipsChecks: true };
   return step(on, { kind: 'changeConfiguration', change, requestID });
 }
 
