@@ -37,6 +37,8 @@ export interface NodeAccess extends StateSource {
   awaitsCheck(id: ServerID): boolean;
   /** True if this server started empty, and no leader has caught it up or readmitted it yet. */
   isNew(): boolean;
+  /** The cluster ID in an entry that this server does not know to be committed, or ''. */
+  proposedClusterID(): string;
   readonly moves: MoveAccess;
   /** Called when `shutdown()` may transfer the leadership. The transfer waits for its result. */
   beforeHandover: (() => Promise<void> | undefined) | null;
@@ -72,6 +74,7 @@ export function newNodeAccess(runner: NodeRunner, dependencies: NodeDependencies
     wasRemoved: (id) => runner.node.formerMembers.get(id) !== undefined,
     awaitsCheck: (id) => awaitsCheck(runner.node, id),
     isNew: () => runner.published.isNew,
+    proposedClusterID: () => runner.node.proposedClusterID?.clusterID ?? '',
     moves: newMoveAccess(runner),
     beforeHandover: null,
     filterLog(filter) {

@@ -92,3 +92,24 @@ it.each([false, true])(
     }
   },
 );
+
+it.each([1, 2])('moves a joiner that stopped after %i entries, without the ID', async (count) => {
+  const sim = new SimulatedCluster();
+  const config = { snapshotThreshold: 1000 };
+  const a = await sim.found('a', { config });
+  const b = await sim.start('b', { config });
+  const { logs } = b.raft.access.dependencies;
+  const storeLogs = logs.storeLogs.bind(logs);
+  let isStored = false;
+  vi.spyOn(logs, 'storeLogs').mockImplementation(async (entries) => {
+    await storeLogs(entries.slice(0, count));
+    isStored = true;
+    await new Promise(() => {});
+  });
+  await sim.begin(b, () => b.cluster.join([a.address]).error());
+  await sim.until(() => isStored);
+  const moved = await sim.restart(b, 'sim:new');
+  expect([moved.raft.lastIndex(), moved.raft.clusterID()]).toEqual([count, '']);
+  await sim.call(moved, () => moved.cluster.join([a.address], { timeout: 20_000 }));
+  expect([a.members, addressOf(a, 'b')]).toEqual([['a', 'b'], 'sim:new']);
+});

@@ -83,10 +83,19 @@ async function findJoiner(local: LocalServer, { id, address }: LeaderInfo): Prom
   throw notReady(`the server at ${address} is ${there.id}, not ${id}`);
 }
 
+/** True if a member stopped after it had stored its first entries, but before it had the cluster ID. */
+function hasFirstEntries({ raft }: LocalServer, member: Server, joiner: Identity): boolean {
+  const { clusterID, proposedClusterID = '', lastIndex, term } = joiner;
+  if (clusterID !== '') return false;
+  if (proposedClusterID !== '') return proposedClusterID === raft.clusterID();
+  // Only the bootstrap entry precedes the ID, and a term above 1 shows that a leader sent it.
+  return lastIndex === 1 && term > 1 && member.suffrage !== ServerSuffrage.Voter;
+}
+
 /** Updates a member's address in one entry, unless the joiner is empty or a copy. */
 async function move(local: LocalServer, member: Server, joiner: Identity, address: ServerAddress) {
   const { id } = member;
-  assertOursOrEmpty(local, joiner);
+  if (!hasFirstEntries(local, member, joiner)) assertOursOrEmpty(local, joiner);
   if (member.suffrage === ServerSuffrage.Voter && joiner.lastIndex === 0) {
     const text =
       `${id} is a voter at ${member.address}, but this server is empty. Check its data directory. ` +

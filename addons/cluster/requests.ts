@@ -46,6 +46,7 @@ const readIdentity = objectOf({
   leader: orNull(objectOf({ id: assertString, address: assertString })),
   // Older releases omit these.
   isNew: optional(assertBoolean),
+  proposedClusterID: optional(assertString),
   configurationIndex: optional(assertIndex),
   /** True if its latest configuration is a move without a closing entry. */
   isMidMove: optional(assertBoolean),
@@ -106,6 +107,7 @@ export function identityOf({ raft, id, address, initializing }: LocalServer): Id
     isInitializing: initializing > 0,
     leader: leader.address === '' ? null : leader,
     isNew,
+    proposedClusterID: raft.access.proposedClusterID(),
     configurationIndex,
     isMidMove: raft.access.moves.unfinishedIndex() > 0,
     listedAt: members.find((member) => member.id === id)?.address,
