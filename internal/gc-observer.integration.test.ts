@@ -12,7 +12,7 @@ it('reports the full collection that unused buffers cause', async () => {
     buffers.push(new ArrayBuffer(64 << 20));
     await nextTurn();
   }
-  expect(full[0]?.pauseMs).toBeGreaterThan(0);
+  expect(full[0]?.busyMs).toBeGreaterThan(0);
   expect(full[0]?.startMs).toBeLessThan(performance.now());
 });
 

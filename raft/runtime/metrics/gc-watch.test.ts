@@ -11,7 +11,7 @@ const MIB = 2 ** 20;
 /** What happens in each second: large commands, and then one collection. */
 interface Load {
   readonly bytes?: number;
-  readonly pauseMs?: number;
+  readonly busyMs?: number;
   readonly isFull?: boolean;
 }
 
@@ -31,10 +31,10 @@ function newWatch(clock: Clock = systemClock) {
     },
   };
   const watch = new GCWatch({ clock, node: { ...newNode({ log: [] }), logger }, fail }, collector);
-  const run = (seconds: number, { bytes = 64 * MIB, pauseMs = 150, isFull = true }: Load = {}) => {
+  const run = (seconds: number, { bytes = 64 * MIB, busyMs = 150, isFull = true }: Load = {}) => {
     for (let second = 0; second < seconds; second += 1) {
       if (bytes > 0) watch.applied(bytes);
-      for (const report of observers) report({ startMs: nowMs, pauseMs, isFull });
+      for (const report of observers) report({ startMs: nowMs, busyMs, isFull });
       nowMs += 1000;
     }
   };
@@ -68,21 +68,21 @@ it('withdraws the advice after 15 quiet minutes, and renews it without another w
 });
 
 it.each<[string, Load]>([
-  ['exactly 10% in full collections', { pauseMs: 100 }],
-  ['young-generation collections', { pauseMs: 500, isFull: false }],
-  ["the application's collections", { pauseMs: 500, bytes: 0 }],
-  ["the application's collections beside a few large commands", { pauseMs: 500, bytes: MIB }],
+  ['exactly 10% in full collections', { busyMs: 100 }],
+  ['young-generation collections', { busyMs: 500, isFull: false }],
+  ["the application's collections", { busyMs: 500, bytes: 0 }],
+  ["the application's collections beside a few large commands", { busyMs: 500, bytes: MIB }],
 ])('ignores %s', (_, load) => {
   const { watch, logger, run } = newWatch();
-  run(1, { pauseMs: 0 });
+  run(1, { busyMs: 0 });
   run(600, load);
   expect([watch.needsTuning, logger.lines]).toEqual([false, []]);
 });
 
 it("ignores the application's collections just after a burst of large commands", () => {
   const { watch, run } = newWatch();
-  run(10, { pauseMs: 10 });
-  run(50, { pauseMs: 500, bytes: 4096 });
+  run(10, { busyMs: 10 });
+  run(50, { busyMs: 500, bytes: 4096 });
   expect(watch.needsTuning).toBe(false);
 });
 

@@ -8,7 +8,7 @@ import type { NodeContext } from '../shared/context.ts';
 export const SMALL_COMMAND_BYTES = 1024;
 
 const MINUTE_MS = 60_000;
-const MAX_PAUSE_MS = 0.1 * MINUTE_MS;
+const MAX_BUSY_MS = 0.1 * MINUTE_MS;
 /** With fewer bytes of large commands in a minute, the collections have another cause. */
 const MIN_BYTES_PER_MINUTE = 64 << 20;
 /** Even the smallest headroom lasts for several times as many bytes of commands. */
@@ -30,8 +30,8 @@ const V8: Collector = { canTune: canTuneGC, observe: observeCollections };
 
 interface Minute {
   readonly startMs: number;
-  /** The pauses of the full collections that large commands account for. */
-  pauseMs: number;
+  /** The time in the full collections that large commands account for. */
+  busyMs: number;
 }
 
 /**
@@ -87,7 +87,7 @@ export class GCWatch {
     this.#minute = null;
   }
 
-  #collected({ startMs, pauseMs, isFull }: Collection): void {
+  #collected({ startMs, busyMs, isFull }: Collection): void {
     // Collections are reported in batches, so some can follow the one that ended the observation.
     if (this.#stopObserving === null) return;
     if (this.#minute !== null && startMs - this.#minute.startMs >= MINUTE_MS) {
@@ -95,12 +95,12 @@ export class GCWatch {
       this.#minute = null;
       this.#bytesInMinute = 0;
     }
-    this.#minute ??= { startMs, pauseMs: 0 };
+    this.#minute ??= { startMs, busyMs: 0 };
     if (!isFull) return;
-    if (this.#bytesSinceCollection >= MIN_BYTES_PER_COLLECTION) this.#minute.pauseMs += pauseMs;
+    if (this.#bytesSinceCollection >= MIN_BYTES_PER_COLLECTION) this.#minute.busyMs += busyMs;
     this.#bytesSinceCollection = 0;
     const isLoaded = this.#bytesInMinute >= MIN_BYTES_PER_MINUTE;
-    if (isLoaded && this.#minute.pauseMs > MAX_PAUSE_MS) this.#exceeded();
+    if (isLoaded && this.#minute.busyMs > MAX_BUSY_MS) this.#exceeded();
   }
 
   #exceeded(): void {

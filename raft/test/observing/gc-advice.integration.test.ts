@@ -8,7 +8,11 @@ import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
 
-const { NODE_PERFORMANCE_GC_MAJOR, NODE_PERFORMANCE_GC_FLAGS_FORCED } = perfHooks.constants;
+const {
+  NODE_PERFORMANCE_GC_MAJOR: FULL,
+  NODE_PERFORMANCE_GC_INCREMENTAL: MARKING_STARTS,
+  NODE_PERFORMANCE_GC_FLAGS_FORCED: FORCED,
+} = perfHooks.constants;
 const MIB = 2 ** 20;
 
 /** Imitates a runtime whose collections the test reports. */
@@ -30,12 +34,12 @@ function fakeRuntime(versions: object, heapLimitMiB: number) {
   const getBuiltinModule = (id: string) => fakes.get(id) ?? process.getBuiltinModule(id);
   vi.stubGlobal('process', { ...process, versions, getBuiltinModule });
   onTestFinished(() => void vi.unstubAllGlobals());
-  const pauseSevenSeconds = (flags: number): void => {
-    const detail = { kind: NODE_PERFORMANCE_GC_MAJOR, flags };
-    const entry = { startTime: 0, duration: 7000, toJSON: () => ({ detail }) };
+  const collect = (kind: number, duration: number, flags = 0): void => {
+    const detail = { kind, flags };
+    const entry = { startTime: 0, duration, toJSON: () => ({ detail }) };
     for (const report of observers) report({ getEntries: () => [entry] });
   };
-  return { observers, pauseSevenSeconds };
+  return { observers, collect };
 }
 
 async function startLeader(logger: CapturingLogger) {
@@ -63,12 +67,18 @@ it.each([
 ])('recommends tuneGC() only if it helps: %s', async (_, versions, heapLimitMiB, helps) => {
   const logger = new CapturingLogger();
   const raft = await startLeader(logger);
-  const { observers, pauseSevenSeconds } = fakeRuntime(versions, heapLimitMiB);
+  const { observers, collect } = fakeRuntime(versions, heapLimitMiB);
   const command = new Uint8Array(MIB);
   for (let count = 0; count < 128; count += 1) await raft.apply(command);
-  pauseSevenSeconds(NODE_PERFORMANCE_GC_FLAGS_FORCED);
+  collect(MARKING_STARTS, 0);
+  collect(FULL, 7000, FORCED);
+  await raft.apply(command);
+  collect(FULL, 4000);
   expect(raft.status().needsGCTuning).toBe(false);
-  pauseSevenSeconds(0);
+  await raft.apply(command);
+  // This pause counts twice, for the marking that preceded it.
+  collect(MARKING_STARTS, 0);
+  collect(FULL, 1500);
   expect(raft.status().needsGCTuning).toBe(helps);
   expect(logger.lines.filter(({ message }) => message.includes('tuneGC'))).toHaveLength(+helps);
   await raft.shutdown();
