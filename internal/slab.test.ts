@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { copyEntryData, copyForUser, pooledCopy } from './slab.ts';
 
 /** Sizes on both sides of each allocation threshold. */
@@ -40,17 +40,6 @@ describe('copyEntryData', () => {
     copies.forEach((copy, i) => {
       expect(Buffer.alloc(size, i).equals(copy)).toBe(true);
     });
-  });
-
-  it('copies entries in a runtime without Buffer', () => {
-    const sources = Array.from({ length: 20 }, (_, i) => new Uint8Array(8192).fill(i));
-    vi.stubGlobal('Buffer', undefined);
-    try {
-      const copies = sources.map((source) => copyEntryData(source));
-      expect(copies.map((copy) => copy.at(-1))).toEqual(sources.map((_, i) => i));
-    } finally {
-      vi.unstubAllGlobals();
-    }
   });
 
   it('allocates one buffer for many 4 KiB entries', () => {

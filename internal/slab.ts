@@ -29,7 +29,7 @@ interface UserBlock {
 
 let slab = new ArrayBuffer(SLAB_BYTES);
 let used = 0;
-let entrySlab: ArrayBufferLike = new ArrayBuffer(0);
+let entrySlab = new ArrayBuffer(0);
 let entrySlabUsedBytes = 0;
 let userBlock: UserBlock | null = null;
 
@@ -91,19 +91,14 @@ function copyToEntrySlab(
   const size = end - start;
   if (entrySlabUsedBytes + size > entrySlab.byteLength) {
     fillYoungHeap(buffersPerCopy * ENTRY_SLAB_BYTES);
-    entrySlab = newEntrySlab();
+    // Zeroed, or a store that clones an entry's whole buffer would save the process's old memory.
+    entrySlab = new ArrayBuffer(ENTRY_SLAB_BYTES);
     entrySlabUsedBytes = 0;
   }
   const copy = new Uint8Array(entrySlab, entrySlabUsedBytes, size);
   entrySlabUsedBytes += size;
   copy.set(size === bytes.length ? bytes : bytes.subarray(start, end));
   return copy;
-}
-
-/** Skips zeroing where the runtime can, because each view is overwritten before it is returned. */
-function newEntrySlab(): ArrayBufferLike {
-  if (globalThis.Buffer === undefined) return new ArrayBuffer(ENTRY_SLAB_BYTES);
-  return globalThis.Buffer.allocUnsafeSlow(ENTRY_SLAB_BYTES).buffer;
 }
 
 /** Allocates `size` zeroed bytes. Small allocations are non-overlapping views of a shared slab. */
