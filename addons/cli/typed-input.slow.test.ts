@@ -8,15 +8,10 @@ import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { ListFSM } from '../../dev/fixtures/runtime.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { waitFor } from '../../dev/processes/cluster/wait.ts';
-import {
-  bootstrapCluster,
-  defaultConfig,
-  newRaft,
-  recoverCluster,
-  silentLogger,
-} from '../../index.ts';
+import { bootstrapCluster, defaultConfig, newRaft, silentLogger } from '../../index.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
+import { encodeConfiguration } from '../../raft/configuration-codec.ts';
 import { IDENTITY, writeRecord } from '../../raft/ports/stable.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';
@@ -44,7 +39,12 @@ async function leaderOfDeadServers(host: string, localID = 'a') {
     clusterID: '0123456789abcdef'.repeat(2),
     serverID: localID,
   });
-  await recoverCluster(config, new ListFSM(), ...parts, { servers: [self, ...dead] });
+  // No call accepts such IDs for new members, so the entry is stored as a Go leader would send it.
+  await store.storeLog({
+    ...(await store.getLog(1)),
+    index: 2,
+    data: encodeConfiguration({ servers: [self, ...dead] }),
+  });
   const raft = await newRaft(config, new ListFSM(), ...parts);
   onTestFinished(() => raft.shutdown().then(() => {}));
   serveAdmin(raft);
