@@ -43,7 +43,7 @@ function abandonJoin(cluster: SupervisedCluster, hangsDisk: boolean): void {
 function runAbandonedJoin({ hangsDisk }: { hangsDisk: boolean }) {
   return runSimulation({
     // With this seed, calls are checked before the final membership change contacts the spare.
-    seed: 1,
+    seed: 4,
     durationMs: 3000,
     faults: [],
     profile: PROFILE,
