@@ -7,7 +7,7 @@ import type {
   Timeout,
 } from '../../index.ts';
 import type { JoinOptions } from './join.ts';
-import type { Seeds } from './seeds.ts';
+import type { Seeds } from './local-server.ts';
 
 /** Options for {@link serveCluster}. */
 export interface ClusterOptions<Meta> {
@@ -16,6 +16,12 @@ export interface ClusterOptions<Meta> {
    * most 4 KiB as MessagePack. It is copied, and never stored or replicated. Default: `{}`.
    */
   readonly meta?: Meta | undefined;
+}
+
+/** What {@link ClusterMember.leader} and {@link ClusterMember.members} add to a server. */
+export interface WithMeta<Meta> {
+  /** The server's {@link ClusterOptions.meta}, or `null` if it could not tell. */
+  meta: Meta | null;
 }
 
 /**
@@ -91,7 +97,7 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
    * @returns a future. `meta` is `null` if the leader runs Go, an older release, or no
    *   `serveCluster`. Errors: `ERR_TIMEOUT`, `ERR_REMOVED`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
    */
-  leader(timeout?: Timeout): Future<LeaderInfo & { meta: Meta | null }>;
+  leader(timeout?: Timeout): Future<LeaderInfo & WithMeta<Meta>>;
 
   /**
    * Lists the servers in this server's configuration, and asks each for its `meta`. It needs no
@@ -102,7 +108,7 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
    *   has not answered by the timeout. Errors: `ERR_TIMEOUT` if this server has not joined,
    *   `ERR_REMOVED`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
    */
-  members(timeout?: Timeout): Future<(Server & { meta: Meta | null })[]>;
+  members(timeout?: Timeout): Future<(Server & WithMeta<Meta>)[]>;
 
   /**
    * Starts `job` in each term that this server leads, once the FSM has applied every earlier entry.

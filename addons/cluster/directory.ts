@@ -2,6 +2,7 @@ import type { Future, LeaderInfo, Server, Timeout } from '../../index.ts';
 import { futureOf, hasCode } from '../../raft/internal.ts';
 import { createHandler, type Handler } from '../admin/requests/request.ts';
 import { callOnce } from './call-once.ts';
+import type { WithMeta } from './cluster-member.ts';
 import type { LeaderRoute } from './leader-route.ts';
 import { addresseeOf, assertMember, dialAddress, type LocalServer } from './local-server.ts';
 import { decodeMeta } from './meta.ts';
@@ -28,7 +29,7 @@ export class Directory<Meta> {
   }
 
   /** See `ClusterMember.leader`. */
-  leader(timeout: Timeout): Future<LeaderInfo & { meta: Meta | null }> {
+  leader(timeout: Timeout): Future<LeaderInfo & WithMeta<Meta>> {
     const found = retryCall(this.#local, timeout, 'no leader was found', async () => {
       const link = this.#route.current();
       const { id, address } = link?.leader ?? this.#local;
@@ -38,7 +39,7 @@ export class Directory<Meta> {
   }
 
   /** See `ClusterMember.members`. */
-  members(timeout: Timeout): Future<(Server & { meta: Meta | null })[]> {
+  members(timeout: Timeout): Future<(Server & WithMeta<Meta>)[]> {
     const local = this.#local;
     const answers = new Map<Server, Uint8Array | null>();
     let servers: readonly Server[] = [];

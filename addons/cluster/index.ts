@@ -6,7 +6,7 @@
  * @packageDocumentation
  */
 
-export type { ClusterMember, ClusterOptions } from './cluster-member.ts';
+export type { ClusterMember, ClusterOptions, WithMeta } from './cluster-member.ts';
 export type { JoinOptions } from './join.ts';
-export type { Seeds } from './seeds.ts';
+export type { Seeds } from './local-server.ts';
 export { serveCluster } from './serve-cluster.ts';

@@ -9,9 +9,9 @@ import { INIT, INIT_TIMEOUT_MS } from '../admin/requests/init.ts';
 import { createHandler, type Handler } from '../admin/requests/request.ts';
 import { identify, UnsupportedServerError } from './call-once.ts';
 import { keepTrying } from './keep-trying.ts';
-import type { LocalServer } from './local-server.ts';
+import type { LocalServer, Seeds } from './local-server.ts';
 import { type Identity, LEADER_TIMEOUT_MS } from './requests.ts';
-import { MAX_ADDRESSES, readSeedNames, resolve, type Seeds } from './seeds.ts';
+import { MAX_ADDRESSES, readSeedNames, resolve } from './seeds.ts';
 
 function refusal(text: string): RaftError {
   return new RaftError('ERR_CANT_BOOTSTRAP', `${text}. Skip init: join() does the rest`);

@@ -8,10 +8,10 @@ import { admit, isJoined, listsJoiner } from './admit.ts';
 import { callOnce, UnsupportedServerError } from './call-once.ts';
 import { findLeader, type Leader, ownLeader, untilReplaced } from './find-leader.ts';
 import { keepTrying } from './keep-trying.ts';
-import { dialAddress, type LocalServer } from './local-server.ts';
+import { dialAddress, type LocalServer, type Seeds } from './local-server.ts';
 import { type Addressee, IS_JOINED, JOIN, type JoinRequest } from './requests.ts';
 import type { RollCall } from './roll-call.ts';
-import { readSeeds, type Seeds } from './seeds.ts';
+import { readSeeds } from './seeds.ts';
 
 /** Options for {@link ClusterMember.join}. It has no timeout by default. */
 export interface JoinOptions extends TimeoutOptions {

@@ -1,7 +1,23 @@
-import type { Future, LeaderInfo, Raft, ServerAddress, ServerID } from '../../index.ts';
+import type {
+  Future,
+  LeaderInfo,
+  MaybePromise,
+  Raft,
+  ServerAddress,
+  ServerID,
+} from '../../index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { AdminTarget } from '../admin/requests/request.ts';
-import type { Seeds } from './seeds.ts';
+
+/**
+ * The Raft addresses of other servers. The list may include this server, so that every server can
+ * use the same one. Surrounding spaces and empty items are ignored. With the built-in TCP and TLS
+ * layers, a name with several addresses means all of them.
+ *
+ * A function is called for each attempt, and again if it takes 5 seconds. It may throw while it has
+ * no answer. It must also list the servers that are down, or `init` could overlook their data.
+ */
+export type Seeds = readonly ServerAddress[] | (() => MaybePromise<readonly ServerAddress[]>);
 
 /** This server. */
 export interface LocalServer extends Pick<AdminTarget, 'clock' | 'logger' | 'dialer'> {

@@ -1,17 +1,7 @@
-import type { LeaderInfo, MaybePromise, ServerAddress } from '../../index.ts';
+import type { LeaderInfo, ServerAddress } from '../../index.ts';
 import { assertString, listOf } from '../../internal/validators.ts';
 import { withDeadline } from '../forwarding/retry.ts';
-import type { LocalServer } from './local-server.ts';
-
-/**
- * The Raft addresses of other servers. The list may include this server, so that every server can
- * use the same one. Surrounding spaces and empty items are ignored. With the built-in TCP and TLS
- * layers, a name with several addresses means all of them.
- *
- * A function is called for each attempt, and again if it takes 5 seconds. It may throw while it has
- * no answer. It must also list the servers that are down, or `init` could overlook their data.
- */
-export type Seeds = readonly ServerAddress[] | (() => MaybePromise<readonly ServerAddress[]>);
+import type { LocalServer, Seeds } from './local-server.ts';
 
 /** How many of a name's addresses are dialed at once. */
 export const MAX_ADDRESSES = 128;

@@ -19,11 +19,10 @@ import { type JoinOptions, join } from './join.ts';
 import { LeaderRoute } from './leader-route.ts';
 import { LeaderService } from './leader-service.ts';
 import { leave } from './leave.ts';
-import type { LocalServer } from './local-server.ts';
+import type { LocalServer, Seeds } from './local-server.ts';
 import { encodeMeta } from './meta.ts';
 import { Reader } from './reader.ts';
 import { RollCall } from './roll-call.ts';
-import type { Seeds } from './seeds.ts';
 import { whileLeader } from './while-leader.ts';
 import { Writer } from './writer.ts';
 
