@@ -13,6 +13,7 @@ import { dropMarkIfCaughtUp, receiveLists } from '../membership/emptied-voters.t
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
+import { adoptLeaderClusterID } from '../validate/cluster-id.ts';
 import {
   assertCanTruncate,
   isNewerThanSnapshot,
@@ -60,6 +61,7 @@ export const onAppendEntries: Handler<'appendEntries'> = (
   if (!isEmptied) {
     dropMarkIfCaughtUp(node, request, lastNew, out);
     applyCommitted(node, commitIndex, out);
+    if (lastLog === 0 && lastNew > 0) adoptLeaderClusterID(node, request.rpcHeader, out);
   }
   recordLeaderContact(node, now.ms);
   // The flag has no other meaning after a success; see `detectHiddenMark`.

@@ -5,6 +5,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { bootstrapCluster } from '../../bootstrap.ts';
 import { hasVote } from '../../configuration.ts';
 import { newLog } from '../../ports/log.ts';
+import { KEY_CURRENT_TERM } from '../../ports/stable.ts';
 
 const IMPORTED_COMMANDS = 100;
 
@@ -35,17 +36,16 @@ async function startAfterImport() {
     await time.until(() => b.raft.lastIndex() > 0);
     await time.result(a.stop());
     expect(await error).not.toBeNull();
-    expect(b.raft.clusterID()).toBe('');
     a.prepareRestart();
     await startLeader();
   }
 
   await b.start();
   await startLeader();
-  return { time, a, b, interruptAddVoter };
+  return { nodes, time, a, b, interruptAddVoter };
 }
 
-describe('a join that is interrupted before the server learns the cluster ID', () => {
+describe('a join that is interrupted before the entry with the cluster ID', () => {
   it('resumes if the server was added as a nonvoter first', async () => {
     const { time, a, b, interruptAddVoter } = await startAfterImport();
     const isVoter = () => hasVote(a.raft.getConfiguration().configuration(), b.id);
@@ -60,9 +60,23 @@ describe('a join that is interrupted before the server learns the cluster ID', (
     expect([isVoter(), b.raft.clusterID()]).toEqual([true, a.raft.clusterID()]);
   });
 
-  it('fails otherwise, with advice for both quorate and Go servers', async () => {
+  it('resumes otherwise too, because the ID came with the first entries', async () => {
     const { time, a, b, interruptAddVoter } = await startAfterImport();
     await interruptAddVoter();
+    expect(b.raft.lastIndex()).toBeLessThan(IMPORTED_COMMANDS);
+    await time.result(a.raft.addVoter(b.id, b.address));
+    await time.until(() => b.applied.length === IMPORTED_COMMANDS);
+    expect(b.raft.clusterID()).toBe(a.raft.clusterID());
+  });
+
+  it('fails with advice for both quorate and Go servers if only the entries were stored', async () => {
+    const { nodes, time, a, b } = await startAfterImport();
+    await time.result(b.stop());
+    await b.store.setUint64(KEY_CURRENT_TERM, 1);
+    await time.result(b.store.storeLogs([await a.store.getLog(1)]));
+    b.prepareRestart();
+    nodes.connect();
+    await b.start();
     const error = await time.error(a.raft.addVoter(b.id, b.address));
     expect(error?.message).toMatch(
       /expected an empty server.*leader change.*start it empty.*new ID.*new address if Go/,
