@@ -388,9 +388,11 @@ it('takes a backup that restores the writes made before it', async () => {
 
 it('rebuilds the cluster from a backup after the loss of all volumes', async () => {
   const { clusterID } = await status();
-  await restoreAfter(async () => {
+  await restoreAfter(async (service) => {
     await Promise.all(PODS.map(giveUpVolume));
     await createCluster();
+    // A cluster that nobody has written to would accept any backup.
+    await waitFor('a write', () => write(service, '/after-the-rebuild'));
   });
   expect((await status()).clusterID).not.toBe(clusterID);
 });
