@@ -77,6 +77,15 @@ it('confirms an emptied voter only while the intact voters are a majority', asyn
   expect([emptied.members, emptied.fsm.applied]).toEqual([['a', 'b', 'c'], ['kept']]);
 });
 
+it('confirms an emptied voter soon after a short catch-up', async () => {
+  const sim = new SimulatedCluster();
+  const { c, seeds } = await sim.three();
+  c.host.wipe('kill');
+  const emptied = await sim.restart(c);
+  await sim.call(emptied, () => emptied.cluster.join(seeds, { timeout: 240 }));
+  expect(emptied.members).toEqual(['a', 'b', 'c']);
+});
+
 it.each([false, true])(
   'lets a rollout that waits for join replace every disk (nonvoter: %s)',
   async (nonvoter) => {

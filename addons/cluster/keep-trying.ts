@@ -4,6 +4,8 @@ import { retry } from '../forwarding/retry.ts';
 import type { LocalServer } from './local-server.ts';
 
 const PAUSE_MS = 250;
+/** The first pause for a server that is catching up, which often takes only a moment. It doubles. */
+const CATCH_UP_PAUSE_MS = 16;
 /** The pause after an obstacle. A Go server logs an error for every attempt. */
 const OBSTACLE_PAUSE_MS = 2000;
 const WARNING_INTERVAL_MS = 5000;
@@ -34,6 +36,7 @@ interface Task {
 export function keepTrying({ clock, closing, logger }: LocalServer, task: Task): Future<void> {
   let warnAtMs = clock.monotonicMs() + WARNING_INTERVAL_MS;
   let hasWarned = false;
+  let catchUpPauseMs = CATCH_UP_PAUSE_MS;
   const pauseAfter = (error: Error): number | null => {
     const code = codeOf(error);
     if (MISTAKES.includes(code) || task.finalCodes.includes(code)) return null;
@@ -42,7 +45,11 @@ export function keepTrying({ clock, closing, logger }: LocalServer, task: Task):
       warnAtMs = clock.monotonicMs() + WARNING_INTERVAL_MS;
       hasWarned = true;
     }
-    return OBSTACLES.includes(code) ? OBSTACLE_PAUSE_MS : PAUSE_MS;
+    if (OBSTACLES.includes(code)) return OBSTACLE_PAUSE_MS;
+    if (code !== 'ERR_SERVER_NOT_READY') return PAUSE_MS;
+    const pauseMs = catchUpPauseMs;
+    catchUpPauseMs = Math.min(2 * pauseMs, PAUSE_MS);
+    return pauseMs;
   };
   let current = new AbortController();
   const attempt = (): Promise<void> => {
