@@ -40,22 +40,21 @@ it('sets the flag if and only if the running V8 has it', async () => {
   expect(flags.includes(FLAG)).toBe(options.includes(FLAG));
 });
 
-it('allocates more garbage once the heap has grown large', async () => {
-  const freshCopy = `./gc.ts?${crypto.randomUUID()}`;
-  const gc: typeof import('./gc.ts') = await import(freshCopy);
-  const oldSpace = { space_name: 'old_space', space_used_size: 0 };
-  const v8 = { getHeapSpaceStatistics: () => [oldSpace] };
-  /** Returns the number of arrays allocated for 4 KiB, once the heap has been measured again. */
-  const countArrays = (heapMiB: number): number => {
-    oldSpace.space_used_size = heapMiB << 20;
-    vi.stubGlobal('process', { versions: { node: '24.0.0' }, getBuiltinModule: () => v8 });
-    gc.fillYoungHeap(17 << 20);
-    const slice = vi.spyOn(Array.prototype, 'slice');
-    gc.fillYoungHeap(4096);
-    const arrays = slice.mock.calls.length;
-    slice.mockRestore();
-    vi.unstubAllGlobals();
-    return arrays;
-  };
-  expect([countArrays(20), countArrays(400), countArrays(20)]).toEqual([1, 3, 1]);
+it.each([
+  ['Node.js 22', { node: '22.12.0' }, [false, true]],
+  ['Node.js 24', { node: '24.0.0' }, [true, true]],
+  ['a browser', undefined, [true, true]],
+])('allocates garbage only for the commands that gain on %s', async (_, versions, expected) => {
+  const fills = [];
+  for (const size of [4096, 65_536]) {
+    vi.resetModules();
+    vi.doMock('./is-node-js.ts', () => ({ isNodeJS: () => versions !== undefined }));
+    const node = vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...versions });
+    const [gc, slab] = [await import('./gc.ts'), await import('./slab.ts')];
+    node.mockRestore();
+    vi.doUnmock('./is-node-js.ts');
+    slab.copyEntryData(new Uint8Array(size));
+    fills.push(gc.filler.length > 0);
+  }
+  expect(fills).toEqual(expected);
 });

@@ -30,17 +30,14 @@ const FILLER = new Array<number>(FILLER_BYTES / Float64Array.BYTES_PER_ELEMENT).
 /** Bounds the cost of a single call. */
 const MAX_FILLED_BYTES = 16 << 20;
 
-/** From about this size, a full collection on a busy machine pauses the thread for over 100 ms. */
-const LARGE_HEAP_BYTES = 128 << 20;
-/** Covers the buffers that callers cannot count, such as those of sockets and stores. */
-const LARGE_HEAP_FACTOR = 3;
-/** The heap is measured again after this many buffer bytes. */
-const MEASUREMENT_INTERVAL_BYTES = 16 << 20;
+/**
+ * Whether {@link fillYoungHeap} pays for a slab of commands of a few KiB. Before Node.js 24, it costs
+ * up to 35% of their throughput, and gains at most 14%.
+ */
+export const FILLS_FOR_SLABS = !isNodeJS() || nodeMajor() >= 24;
 
 /** Set by {@link tuneGC}. It is never written, so the operating system maps no pages for it. */
 let ballast: ArrayBuffer | null = null;
-let hasLargeHeap = false;
-let bytesUntilMeasurement = 0;
 
 /**
  * Exported so that a compiler cannot optimize the allocations away.
@@ -94,14 +91,11 @@ function hasRoomForBallast(): boolean {
 }
 
 function supportsFlag(): boolean {
-  if (!isNodeJS()) return false;
-  return NODE_MAJORS_WITH_FLAG.includes(Number.parseInt(globalThis.process.versions.node, 10));
+  return isNodeJS() && NODE_MAJORS_WITH_FLAG.includes(nodeMajor());
 }
 
-function oldGenerationBytes(): number {
-  if (!isNodeJS()) return 0;
-  const spaces = globalThis.process.getBuiltinModule('node:v8').getHeapSpaceStatistics();
-  return spaces.find(({ space_name }) => space_name === 'old_space')?.space_used_size ?? 0;
+function nodeMajor(): number {
+  return Number.parseInt(globalThis.process.versions.node, 10);
 }
 
 /**
@@ -111,22 +105,13 @@ function oldGenerationBytes(): number {
  * This works only if the young generation fills before the buffers use up the old generation's
  * headroom. While that headroom is small, full collections come first, and the garbage is wasted.
  *
- * With commands of 64 KiB, this reduced garbage collection from 31% to 15% of a follower's CPU time.
- *
- * With a large heap it allocates three times as much, to prevent a series of full collections, each
- * of which can outlast the leader's lease. With two million live objects and commands of 4 or
- * 64 KiB, that doubles the throughput. With a small heap, it would cost about 15%.
+ * More garbage does not help: with millions of live objects, three times as much gains up to 21% on
+ * Node.js 24, but costs up to 70% on 26. `docs/reference/benchmarks.md` has the measured gains.
  *
  * Use it for buffers that `freeBuffer` must not free, such as those that reach user code.
  */
 export function fillYoungHeap(bufferBytes: number): void {
   if (ballast !== null) return;
-  bytesUntilMeasurement -= bufferBytes;
-  if (bytesUntilMeasurement < 0) {
-    hasLargeHeap = oldGenerationBytes() >= LARGE_HEAP_BYTES;
-    bytesUntilMeasurement = MEASUREMENT_INTERVAL_BYTES;
-  }
-  const factor = hasLargeHeap ? LARGE_HEAP_FACTOR : 1;
-  const totalBytes = Math.min(factor * bufferBytes, MAX_FILLED_BYTES);
+  const totalBytes = Math.min(bufferBytes, MAX_FILLED_BYTES);
   for (let bytes = 0; bytes < totalBytes; bytes += FILLER_BYTES) filler = FILLER.slice();
 }
