@@ -58,3 +58,27 @@ it.each([
   }
   expect(fills).toEqual(expected);
 });
+
+it.each([
+  ['22.12.0', [1, 1, 1]],
+  ['24.0.0', [1, 3, 1]],
+  ['26.0.0', [1, 1, 1]],
+])('adds garbage for a large heap only if that gains on Node.js %s', async (node, expected) => {
+  const freshCopy = `./gc.ts?${crypto.randomUUID()}`;
+  const gc: typeof import('./gc.ts') = await import(freshCopy);
+  const oldSpace = { space_name: 'old_space', space_used_size: 0 };
+  const v8 = { getHeapSpaceStatistics: () => [oldSpace] };
+  /** Returns the number of arrays allocated for 4 KiB, once the heap has been measured again. */
+  const countArrays = (heapMiB: number): number => {
+    oldSpace.space_used_size = heapMiB << 20;
+    vi.stubGlobal('process', { versions: { node }, getBuiltinModule: () => v8 });
+    gc.fillYoungHeap(17 << 20);
+    const slice = vi.spyOn(Array.prototype, 'slice');
+    gc.fillYoungHeap(4096);
+    const arrays = slice.mock.calls.length;
+    slice.mockRestore();
+    vi.unstubAllGlobals();
+    return arrays;
+  };
+  expect([countArrays(20), countArrays(400), countArrays(20)]).toEqual(expected);
+});

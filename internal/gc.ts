@@ -30,6 +30,13 @@ const FILLER = new Array<number>(FILLER_BYTES / Float64Array.BYTES_PER_ELEMENT).
 /** Bounds the cost of a single call. */
 const MAX_FILLED_BYTES = 16 << 20;
 
+/** From about this size, a full collection on a busy machine pauses the thread for over 100 ms. */
+const LARGE_HEAP_BYTES = 128 << 20;
+/** Covers the buffers that callers cannot count, such as those of sockets and stores. */
+const LARGE_HEAP_FACTOR = 3;
+/** The heap is measured again after this many buffer bytes. */
+const MEASUREMENT_INTERVAL_BYTES = 16 << 20;
+
 /**
  * Whether {@link fillYoungHeap} pays for a slab of commands of a few KiB. Before Node.js 24, it costs
  * up to 35% of their throughput, and gains at most 14%.
@@ -38,6 +45,8 @@ export const FILLS_FOR_SLABS = !isNodeJS() || nodeMajor() >= 24;
 
 /** Set by {@link tuneGC}. It is never written, so the operating system maps no pages for it. */
 let ballast: ArrayBuffer | null = null;
+let factor = 1;
+let bytesUntilMeasurement = 0;
 
 /**
  * Exported so that a compiler cannot optimize the allocations away.
@@ -94,6 +103,17 @@ function supportsFlag(): boolean {
   return isNodeJS() && NODE_MAJORS_WITH_FLAG.includes(nodeMajor());
 }
 
+/**
+ * With two million live objects, the larger factor gives 4 KiB writes up to 1.7 times the throughput
+ * on Node.js 24. It costs up to 55% on 22 and 70% on 26, and about 15% with a small heap.
+ */
+function measureFactor(): number {
+  if (!isNodeJS() || nodeMajor() !== 24) return 1;
+  const spaces = globalThis.process.getBuiltinModule('node:v8').getHeapSpaceStatistics();
+  const oldBytes = spaces.find(({ space_name }) => space_name === 'old_space')?.space_used_size;
+  return (oldBytes ?? 0) >= LARGE_HEAP_BYTES ? LARGE_HEAP_FACTOR : 1;
+}
+
 function nodeMajor(): number {
   return Number.parseInt(globalThis.process.versions.node, 10);
 }
@@ -104,14 +124,17 @@ function nodeMajor(): number {
  *
  * This works only if the young generation fills before the buffers use up the old generation's
  * headroom. While that headroom is small, full collections come first, and the garbage is wasted.
- *
- * More garbage does not help: with millions of live objects, three times as much gains up to 21% on
- * Node.js 24, but costs up to 70% on 26. `docs/reference/benchmarks.md` has the measured gains.
+ * `docs/reference/benchmarks.md` has the measured gains.
  *
  * Use it for buffers that `freeBuffer` must not free, such as those that reach user code.
  */
 export function fillYoungHeap(bufferBytes: number): void {
   if (ballast !== null) return;
-  const totalBytes = Math.min(bufferBytes, MAX_FILLED_BYTES);
+  bytesUntilMeasurement -= bufferBytes;
+  if (bytesUntilMeasurement < 0) {
+    factor = measureFactor();
+    bytesUntilMeasurement = MEASUREMENT_INTERVAL_BYTES;
+  }
+  const totalBytes = Math.min(factor * bufferBytes, MAX_FILLED_BYTES);
   for (let bytes = 0; bytes < totalBytes; bytes += FILLER_BYTES) filler = FILLER.slice();
 }
