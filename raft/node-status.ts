@@ -101,8 +101,9 @@ export interface NodeStatus {
   readonly eventLoopDelayMs: number;
   /**
    * True for 15 minutes after full garbage collections have taken an estimated 10% or more of a
-   * minute, under commands larger than 1 KiB. Call `tuneGC()` at startup. Always false after that
-   * call, on a runtime where it does nothing, and with a heap limit of 256 MiB or less.
+   * minute, under commands larger than 1 KiB. Call `tuneGC()` at startup, on the node's thread.
+   * Always false after that call, on a runtime where it does nothing, and with a heap limit of
+   * 256 MiB or less.
    */
   readonly needsGCTuning: boolean;
   /** Free bytes on the log's disk; `null` if the store does not report it. */

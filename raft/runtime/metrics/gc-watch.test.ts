@@ -72,6 +72,7 @@ it.each<[string, Load]>([
   ['young-generation collections', { busyMs: 500, isFull: false }],
   ["the application's collections", { busyMs: 500, bytes: 0 }],
   ["the application's collections beside a few large commands", { busyMs: 500, bytes: MIB }],
+  ["the application's collections beside a light, steady load", { busyMs: 500, bytes: 1.5 * MIB }],
 ])('ignores %s', (_, load) => {
   const { watch, logger, run } = newWatch();
   run(1, { busyMs: 0 });

@@ -11,8 +11,8 @@ const MINUTE_MS = 60_000;
 const MAX_BUSY_MS = 0.1 * MINUTE_MS;
 /** With fewer bytes of large commands in a minute, the collections have another cause. */
 const MIN_BYTES_PER_MINUTE = 64 << 20;
-/** Even the smallest headroom lasts for several times as many bytes of commands. */
-const MIN_BYTES_PER_COLLECTION = 1 << 20;
+/** Even the smallest headroom lasts for more bytes of commands, with all their copies. */
+const MIN_BYTES_PER_COLLECTION = 2 << 20;
 /** How long the status keeps the advice after the last minute that called for it. */
 const ADVICE_MS = 15 * MINUTE_MS;
 
