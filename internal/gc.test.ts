@@ -49,7 +49,8 @@ it.each([
   for (const size of [4096, 65_536]) {
     vi.resetModules();
     vi.doMock('./is-node-js.ts', () => ({ isNodeJS: () => versions !== undefined }));
-    const node = vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...versions });
+    const faked = { ...process.versions, ...versions };
+    const node = vi.spyOn(process, 'versions', 'get').mockReturnValue(faked);
     const [gc, slab] = [await import('./gc.ts'), await import('./slab.ts')];
     node.mockRestore();
     vi.doUnmock('./is-node-js.ts');

@@ -73,7 +73,7 @@ describe('a join that is interrupted before the entry with the cluster ID', () =
     const { nodes, time, a, b } = await startAfterImport();
     await time.result(b.stop());
     await b.store.setUint64(KEY_CURRENT_TERM, 1);
-    await time.result(b.store.storeLogs([await a.store.getLog(1)]));
+    await time.result(Promise.resolve(b.store.storeLogs([await a.store.getLog(1)])));
     b.prepareRestart();
     nodes.connect();
     await b.start();

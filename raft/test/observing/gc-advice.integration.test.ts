@@ -68,8 +68,8 @@ it.each([
   const logger = new CapturingLogger();
   const raft = await startLeader(logger);
   const { observers, collect } = fakeRuntime(versions, heapLimitMiB);
-  const command = new Uint8Array(MIB);
-  for (let count = 0; count < 128; count += 1) await raft.apply(command);
+  const command = new Uint8Array(2 * MIB);
+  for (let count = 0; count < 64; count += 1) await raft.apply(command);
   collect(MARKING_STARTS, 0);
   collect(FULL, 7000, FORCED);
   await raft.apply(command);
