@@ -215,6 +215,15 @@ const scenarios: Scenarios = {
     fixture.store('a', configurationEntry(3, 1, members.servers));
   }),
 
+  'dates a promotion correctly while another write delays the last index': passes((fixture) => {
+    leadWithoutC(fixture);
+    fixture.store('c', configurationEntry(2, 1, withoutC.servers));
+    fixture.acknowledge('c', 1, 2);
+    fixture.step('a', { servers: members, serversAt: 3 });
+    fixture.nowMs = 1200;
+    fixture.store('a', configurationEntry(3, 1, members.servers));
+  }),
+
   'rejects a candidate using a truncated configuration': breaks(
     'latest-configuration-active',
     (fixture) => {

@@ -51,7 +51,8 @@ export const newVotersHaveCaughtUp: Invariant = {
         const { raft } = node;
         if (raft?.state() !== RaftState.Leader) return;
         const term = raft.currentTerm();
-        const lastIndex = raft.lastIndex();
+        // `lastIndex()` can lag while the leader waits for another write, such as a compaction's.
+        const lastIndex = Math.max(raft.lastIndex(), raft.getConfiguration().index());
         const own = appended.get(node);
         if (own?.term !== term) appended.set(node, { term, lastIndex, atMs: new Map() });
         else while (own.lastIndex < lastIndex) own.atMs.set(++own.lastIndex, facts.nowMs);
