@@ -51,6 +51,9 @@ export const onAppendEntries: Handler<'appendEntries'> = (
   const lastNew = request.prevLogEntry + (request.entries?.length ?? 0);
   // A heartbeat has no log position, and always has a commit index of 0.
   if (lastNew > 0) updateCampaignGuard(node, reported, out);
+  // The ID is stored first, or a crash could leave entries whose origin no leader can verify.
+  if (lastLog === 0 && lastNew > 0 && !isEmptied)
+    adoptLeaderClusterID(node, request.rpcHeader, out);
   receiveEntries(node, request, out);
 
   out.push({ kind: 'awaitDurable', index: Math.min(lastNew, node.terms.lastIndex) });
@@ -61,7 +64,6 @@ export const onAppendEntries: Handler<'appendEntries'> = (
   if (!isEmptied) {
     dropMarkIfCaughtUp(node, request, lastNew, out);
     applyCommitted(node, commitIndex, out);
-    if (lastLog === 0 && lastNew > 0) adoptLeaderClusterID(node, request.rpcHeader, out);
   }
   recordLeaderContact(node, now.ms);
   // The flag has no other meaning after a success; see `detectHiddenMark`.
