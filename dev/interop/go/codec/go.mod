@@ -1,6 +1,6 @@
 module quorate/interop/codec
 
-go 1.24.0
+go 1.27
 
 require (
 	github.com/hashicorp/go-msgpack v0.5.5

@@ -1,6 +1,6 @@
 module quorate/interop/gossip
 
-go 1.26.0
+go 1.27
 
 require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5
