@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { type RunningServer, SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
+import { IDENTITY, type StableStore, writeRecord } from '../../raft/ports/stable.ts';
 
 const addressOf = ({ raft }: RunningServer, id: string) =>
   raft.status().members.find((member) => member.id === id)?.address;
@@ -102,23 +103,51 @@ it.each([false, true])(
   },
 );
 
-it.each([1, 2])('moves a joiner that stopped after %i entries, without the ID', async (count) => {
+/** Starts a join that never gets past storing its first `count` entries. */
+async function interruptedJoin(count: number, hasID: boolean) {
   const sim = new SimulatedCluster();
   const config = { snapshotThreshold: 1000 };
   const a = await sim.found('a', { config });
   const b = await sim.start('b', { config });
   const { logs } = b.raft.access.dependencies;
+  const stable = logs as typeof logs & StableStore;
   const storeLogs = logs.storeLogs.bind(logs);
   let isStored = false;
   vi.spyOn(logs, 'storeLogs').mockImplementation(async (entries) => {
-    await storeLogs(entries.slice(0, count));
+    if (count > 0) await storeLogs(entries.slice(0, count));
+    // Earlier builds stored the ID after the entries.
+    if (!hasID) await writeRecord(stable, IDENTITY, { clusterID: '', serverID: 'b' });
     isStored = true;
     await new Promise(() => {});
   });
   await sim.begin(b, () => b.cluster.join([a.address]).error());
   await sim.until(() => isStored);
+  return { sim, a, b };
+}
+
+it.each([
+  [0, true],
+  [1, true],
+  [2, true],
+  [1, false],
+  [2, false],
+])('moves a joiner that stopped after %i entries (with the ID: %s)', async (count, hasID) => {
+  const { sim, a, b } = await interruptedJoin(count, hasID);
   const moved = await sim.restart(b, 'sim:new');
-  expect([moved.raft.lastIndex(), moved.raft.clusterID()]).toEqual([count, '']);
+  const clusterID = hasID ? a.raft.clusterID() : '';
+  expect([moved.raft.lastIndex(), moved.raft.clusterID()]).toEqual([count, clusterID]);
   await sim.call(moved, () => moved.cluster.join([a.address], { timeout: 20_000 }));
   expect([a.members, addressOf(a, 'b')]).toEqual([['a', 'b'], 'sim:new']);
+});
+
+it('names its stored cluster when an interrupted joiner asks the seeds of another', async () => {
+  const { sim, a, b } = await interruptedJoin(0, true);
+  const z = await sim.found('z');
+  const again = await sim.restart(b, 'sim:new');
+  const error = await sim.call(again, () =>
+    again.cluster.join([z.address], { timeout: 2000 }).error(),
+  );
+  expect(error?.message).toContain(
+    `another cluster than this server's data (${a.raft.clusterID()})`,
+  );
 });

@@ -35,8 +35,9 @@ async function askSeed(local: LocalServer, seed: ServerAddress, ask: Ask): Promi
     );
   }
   if (leader === null) throw new Error(`${seed} knows no leader`);
-  if (![clusterID, ''].includes(local.raft.clusterID())) {
-    throw new Error(`${seed} belongs to another cluster`);
+  const own = local.raft.clusterID();
+  if (![clusterID, ''].includes(own)) {
+    throw new Error(`${seed} belongs to another cluster than this server's data (${own})`);
   }
   // The leader may have moved too, and a longer request would wait for its silent address.
   const isHere = leader.id === local.id && leader.address === local.address;
