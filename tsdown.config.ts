@@ -15,20 +15,6 @@ function entries(pattern: RegExp): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, `${name}.ts`]));
 }
 
-/** The `@packageDocumentation` comment for a declaration file, which tsdown would drop. */
-function moduleDocstring(fileName: string): string {
-  if (!targets.includes(`./dist/types/${fileName}`)) return '';
-  const source = readFileSync(fileName.replace('.d.ts', '.ts'), 'utf8');
-  return /^\/\*\*.*?@packageDocumentation.*?\*\/\n+/s.exec(source)?.[0] ?? '';
-}
-
-const keepDocstrings: Rolldown.Plugin = {
-  name: 'keep-docstrings',
-  // tsdown prints some docstrings at the end of the previous line, where TypeScript ignores them.
-  renderChunk: (code, { fileName }) =>
-    moduleDocstring(fileName) + code.replaceAll(/^( *)(.*\S) (?=\/\*\*\s)/gm, '$1$2\n$1'),
-};
-
 /**
  * Inlining a constant can leave a bare `import './chunk.js'` behind. The chunks have no side
  * effects, so esbuild ignores that import, and warns about it if the package is a linked copy.
@@ -45,7 +31,7 @@ const dropBareImports: Rolldown.Plugin = {
 
 const common = {
   platform: 'neutral',
-  target: 'es2023',
+  target: 'es2025',
   fixedExtension: false,
   dts: false,
   // The output directories overlap. Wireit cleans them (see package.json).
@@ -99,7 +85,6 @@ export default defineConfig([
     outDir: 'dist/types',
     unbundle: true,
     dts: { emitDtsOnly: true, eager: true },
-    plugins: [keepDocstrings],
     deps: { neverBundle: [/^node:/, '#pino'] },
   },
 ]);

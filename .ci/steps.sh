@@ -8,7 +8,7 @@ export CI=true NO_COLOR=1 npm_config_fund=false npm_config_audit=false
 scratch=$(mktemp -d)
 touch "$scratch/counts" "$scratch/failures"
 trap 'rm -rf "$scratch"' EXIT
-# The tests start about a thousand processes. With this, Node 22 and later compile a module once.
+# The tests start about a thousand processes. With this, Node.js compiles each module once.
 export NODE_COMPILE_CACHE=$scratch/compiled
 trap 'trap - INT TERM; kill $(cat "$scratch"/pid.* 2>/dev/null) $(jobs -p) 2>/dev/null; exit 130' INT TERM
 

@@ -7,13 +7,7 @@ export interface Deferred<T> {
 
 /** Makes a {@link Deferred}. */
 export function newDeferred<T>(): Deferred<T> {
-  let resolve: (value: T) => void = () => {};
-  let reject: (error: unknown) => void = () => {};
-  const promise = new Promise<T>((res, rej) => {
-    resolve = res;
-    reject = rej;
-  });
-  return { promise, resolve, reject };
+  return Promise.withResolvers<T>();
 }
 
 /** True when `value` is a promise. Synchronous results need not wait for a microtask. */

@@ -14,7 +14,7 @@ const NO_BYTES = new Uint8Array(0);
 /**
  * Frees the memory of `bytes` now, which leaves every view of it empty. The caller must be its only
  * owner, and **no read or write may be in progress**, because the system would use freed memory.
- * Does nothing if `bytes` is small or only a part of its buffer, or on Node.js 20.
+ * Does nothing if `bytes` is small or only a part of its buffer.
  */
 export function freeBuffer(bytes: Uint8Array): void {
   if (bytes.length < MIN_FREED_BYTES || !isNodeJS()) return;
@@ -30,7 +30,7 @@ export function isFreed(bytes: Uint8Array | null | undefined): boolean {
   return bytes?.length === 0 && !isReadable(bytes);
 }
 
-/** Node.js 20 has no `ArrayBuffer.prototype.detached`, but it can transfer a buffer. */
+/** Unlike `ArrayBuffer.prototype.detached`, this also covers a resizable buffer that has shrunk. */
 function isReadable(empty: Uint8Array): boolean {
   try {
     NO_BYTES.set(empty);

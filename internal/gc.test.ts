@@ -18,16 +18,15 @@ async function tuneOn(versions: object | undefined) {
   return { results, flags, fillsYoungHeap: gc.filler.length > 0 };
 }
 
-it('sets the flag once and disables fillYoungHeap on Node.js 24', async () => {
+it('sets the flag once and disables fillYoungHeap on Node.js 26', async () => {
   const expected = { results: [true, true], flags: [FLAG], fillsYoungHeap: false };
-  expect(await tuneOn({ node: '24.0.0' })).toEqual(expected);
+  expect(await tuneOn({ node: '26.0.0' })).toEqual(expected);
 });
 
 it.each([
-  ['Node.js 22', { node: '22.12.0' }],
   ['an unknown Node.js release', { node: '99.0.0' }],
-  ['Bun', { node: '24.3.0', bun: '1.3.0' }],
-  ['Deno', { node: '24.2.0', deno: '2.5.0' }],
+  ['Bun', { node: '26.3.0', bun: '1.3.0' }],
+  ['Deno', { node: '26.2.0', deno: '2.5.0' }],
   ['a browser', undefined],
 ])('does nothing on %s', async (_, versions) => {
   const expected = { results: [false, false], flags: [], fillsYoungHeap: true };
@@ -40,46 +39,9 @@ it('sets the flag if and only if the running V8 has it', async () => {
   expect(flags.includes(FLAG)).toBe(options.includes(FLAG));
 });
 
-it.each([
-  ['Node.js 22', { node: '22.12.0' }, [false, true]],
-  ['Node.js 24', { node: '24.0.0' }, [true, true]],
-  ['a browser', undefined, [true, true]],
-])('allocates garbage only for the commands that gain on %s', async (_, versions, expected) => {
-  const fills = [];
-  for (const size of [4096, 65_536]) {
-    vi.resetModules();
-    vi.doMock('./is-node-js.ts', () => ({ isNodeJS: () => versions !== undefined }));
-    const faked = { ...process.versions, ...versions };
-    const node = vi.spyOn(process, 'versions', 'get').mockReturnValue(faked);
-    const [gc, slab] = [await import('./gc.ts'), await import('./slab.ts')];
-    node.mockRestore();
-    vi.doUnmock('./is-node-js.ts');
-    slab.copyEntryData(new Uint8Array(size));
-    fills.push(gc.filler.length > 0);
-  }
-  expect(fills).toEqual(expected);
-});
-
-it.each([
-  ['22.12.0', [1, 1, 1]],
-  ['24.0.0', [1, 3, 1]],
-  ['26.0.0', [1, 1, 1]],
-])('adds garbage for a large heap only if that gains on Node.js %s', async (node, expected) => {
-  const freshCopy = `./gc.ts?${crypto.randomUUID()}`;
-  const gc: typeof import('./gc.ts') = await import(freshCopy);
-  const oldSpace = { space_name: 'old_space', space_used_size: 0 };
-  const v8 = { getHeapSpaceStatistics: () => [oldSpace] };
-  /** Returns the number of arrays allocated for 4 KiB, once the heap has been measured again. */
-  const countArrays = (heapMiB: number): number => {
-    oldSpace.space_used_size = heapMiB << 20;
-    vi.stubGlobal('process', { versions: { node }, getBuiltinModule: () => v8 });
-    gc.fillYoungHeap(17 << 20);
-    const slice = vi.spyOn(Array.prototype, 'slice');
-    gc.fillYoungHeap(4096);
-    const arrays = slice.mock.calls.length;
-    slice.mockRestore();
-    vi.unstubAllGlobals();
-    return arrays;
-  };
-  expect([countArrays(20), countArrays(400), countArrays(20)]).toEqual(expected);
+it.each([4096, 65_536])('allocates garbage for a command of %i bytes', async (size) => {
+  vi.resetModules();
+  const [gc, slab] = [await import('./gc.ts'), await import('./slab.ts')];
+  slab.copyEntryData(new Uint8Array(size));
+  expect(gc.filler.length).toBeGreaterThan(0);
 });

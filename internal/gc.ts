@@ -10,7 +10,7 @@ import { isNodeJS } from './is-node-js.ts';
 
 const EXTERNAL_MEMORY_FLAG = '--external-memory-accounted-in-global-limit';
 /** V8 has no feature test for flags, and prints an error if it is given an unknown one. */
-const NODE_MAJORS_WITH_FLAG = [24, 25, 26];
+const NODE_MAJOR_WITH_FLAG = 26;
 
 /**
  * V8 sets the headroom in proportion to the live memory, which leaves too little with a small heap.
@@ -20,7 +20,7 @@ const BALLAST_BYTES = 64 << 20;
 /**
  * V8 caps the headroom according to the heap limit. Under a low cap, the ballast leaves no room
  * for other buffers, and costs up to 60% of the throughput. V8 reports only the sum of both
- * generations' limits. On Node.js 24, 256 MiB corresponds to `--max-old-space-size=64`.
+ * generations' limits. 256 MiB corresponds to `--max-old-space-size=160`.
  */
 const SMALL_HEAP_LIMIT_BYTES = 256 << 20;
 
@@ -30,23 +30,8 @@ const FILLER = new Array<number>(FILLER_BYTES / Float64Array.BYTES_PER_ELEMENT).
 /** Bounds the cost of a single call. */
 const MAX_FILLED_BYTES = 16 << 20;
 
-/** From about this size, a full collection on a busy machine pauses the thread for over 100 ms. */
-const LARGE_HEAP_BYTES = 128 << 20;
-/** Covers the buffers that callers cannot count, such as those of sockets and stores. */
-const LARGE_HEAP_FACTOR = 3;
-/** The heap is measured again after this many buffer bytes. */
-const MEASUREMENT_INTERVAL_BYTES = 16 << 20;
-
-/**
- * Whether {@link fillYoungHeap} pays for a slab of commands of a few KiB. Before Node.js 24, it costs
- * up to 35% of their throughput, and gains at most 14%.
- */
-export const FILLS_FOR_SLABS = !isNodeJS() || nodeMajor() >= 24;
-
 /** Set by {@link tuneGC}. It is never written, so the operating system maps no pages for it. */
 let ballast: ArrayBuffer | null = null;
-let factor = 1;
-let bytesUntilMeasurement = 0;
 
 /**
  * Exported so that a compiler cannot optimize the allocations away.
@@ -77,8 +62,8 @@ export let filler: readonly unknown[] = [];
  * The flag applies to the whole process, so quorate never sets it implicitly. Unused buffers are
  * freed later, which can raise peak memory usage. The closest equivalent in Go is raising `GOGC`.
  *
- * @returns `true` if the flag is set, which requires Node.js 24, 25 or 26. On any other runtime
- *   the function does nothing and returns `false`.
+ * @returns `true` if the flag is set, which requires Node.js 26. On any other runtime the function
+ *   does nothing and returns `false`.
  */
 export function tuneGC(): boolean {
   if (ballast === null && supportsFlag()) {
@@ -100,22 +85,9 @@ function hasRoomForBallast(): boolean {
 }
 
 function supportsFlag(): boolean {
-  return isNodeJS() && NODE_MAJORS_WITH_FLAG.includes(nodeMajor());
-}
-
-/**
- * With two million live objects, the larger factor gives 4 KiB writes up to 1.7 times the throughput
- * on Node.js 24. It costs up to 55% on 22 and 70% on 26, and about 15% with a small heap.
- */
-function measureFactor(): number {
-  if (!isNodeJS() || nodeMajor() !== 24) return 1;
-  const spaces = globalThis.process.getBuiltinModule('node:v8').getHeapSpaceStatistics();
-  const oldBytes = spaces.find(({ space_name }) => space_name === 'old_space')?.space_used_size;
-  return (oldBytes ?? 0) >= LARGE_HEAP_BYTES ? LARGE_HEAP_FACTOR : 1;
-}
-
-function nodeMajor(): number {
-  return Number.parseInt(globalThis.process.versions.node, 10);
+  return (
+    isNodeJS() && Number.parseInt(globalThis.process.versions.node, 10) === NODE_MAJOR_WITH_FLAG
+  );
 }
 
 /**
@@ -130,11 +102,6 @@ function nodeMajor(): number {
  */
 export function fillYoungHeap(bufferBytes: number): void {
   if (ballast !== null) return;
-  bytesUntilMeasurement -= bufferBytes;
-  if (bytesUntilMeasurement < 0) {
-    factor = measureFactor();
-    bytesUntilMeasurement = MEASUREMENT_INTERVAL_BYTES;
-  }
-  const totalBytes = Math.min(factor * bufferBytes, MAX_FILLED_BYTES);
+  const totalBytes = Math.min(bufferBytes, MAX_FILLED_BYTES);
   for (let bytes = 0; bytes < totalBytes; bytes += FILLER_BYTES) filler = FILLER.slice();
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { parseJSON } from './parse-json.ts';
 
-// JSON.parse fails this test on Node.js 24 and 26, but not on 20 (nodejs/node#63785).
+// JSON.parse fails this test on Node.js 26 (nodejs/node#63785).
 it('reads an escaped key after a key that matches the start of its source text', () => {
   const values = [
     { zone: 1, '\\': 2 },

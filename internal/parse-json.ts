@@ -2,7 +2,7 @@
 const STRING = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?/g;
 
 /**
- * Parses valid JSON whose object keys a user or a peer chooses. On Node.js 24 and 26, `JSON.parse`
+ * Parses valid JSON whose object keys a user or a peer chooses. On Node.js 26, `JSON.parse`
  * can return another object's key in place of one that contains an escape (nodejs/node#63785).
  * Strings are not affected, so this parses each key separately and puts a number in its place.
  */

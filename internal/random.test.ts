@@ -38,13 +38,13 @@ describe('systemRandom', () => {
 });
 
 describe('randomInteger', () => {
-  it('returns integers within the bounds, inclusive', () => {
+  it('returns integers within the bounds, inclusive', async () => {
     const within = (seed: number, low: number, width: number) => {
       const n = randomInteger(seededRandom(seed), low, low + width);
       expect(Number.isInteger(n) && n >= low && n <= low + width).toBe(true);
     };
     const low = fc.integer({ min: -1000, max: 1000 });
-    fc.assert(fc.property(fc.integer(), low, fc.nat({ max: 50 }), within));
+    await fc.assert(fc.property(fc.integer(), low, fc.nat({ max: 50 }), within));
     expect(randomInteger({ next: () => 0 }, 3, 5)).toBe(3);
     expect(randomInteger({ next: () => 0.999_999 }, 3, 5)).toBe(5);
   });

@@ -3,7 +3,7 @@ import { fc, runs } from '../dev/fixtures/fast-check.ts';
 import { RingBuffer } from './ring-buffer.ts';
 
 describe('RingBuffer', () => {
-  it('behaves like an array under random operations, growing as needed', () => {
+  it('behaves like an array under random operations, growing as needed', async () => {
     const operation = fc.oneof(
       { weight: 4, arbitrary: fc.constant('push' as const) },
       { weight: 3, arbitrary: fc.constant('shift' as const) },
@@ -28,7 +28,7 @@ describe('RingBuffer', () => {
       });
     };
     const operations = fc.array(operation, { maxLength: 80 });
-    fc.assert(fc.property(fc.integer({ min: 0, max: 5 }), operations, agree), runs(150));
+    await fc.assert(fc.property(fc.integer({ min: 0, max: 5 }), operations, agree), runs(150));
   });
 
   it('returns undefined after all items are removed', () => {

@@ -1,4 +1,4 @@
-import { FILLS_FOR_SLABS, fillYoungHeap } from './gc.ts';
+import { fillYoungHeap } from './gc.ts';
 
 /** Size of a block for small copies. A single copy keeps its whole block alive. */
 const SLAB_BYTES = 8192;
@@ -90,7 +90,7 @@ function copyToEntrySlab(
 ): Uint8Array {
   const size = end - start;
   if (entrySlabUsedBytes + size > entrySlab.byteLength) {
-    if (FILLS_FOR_SLABS) fillYoungHeap(buffersPerCopy * ENTRY_SLAB_BYTES);
+    fillYoungHeap(buffersPerCopy * ENTRY_SLAB_BYTES);
     // Zeroed, or a store that clones an entry's whole buffer would save the process's old memory.
     entrySlab = new ArrayBuffer(ENTRY_SLAB_BYTES);
     entrySlabUsedBytes = 0;

@@ -100,6 +100,7 @@ export class WorkerThread<Tasks extends TaskFunctions<Tasks>> {
     transferList: Transferable[] = [],
   ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
     if (this.#failure !== null) return Promise.reject(this.#failure);
+    // @ts-expect-error Piscina infers the type of the list from the wrong overload of `postMessage`.
     return this.#pool.run(input, { name, transferList }).catch((error: unknown) => {
       if (this.#failure === EXITED) this.#failure = asError(error);
       throw error;

@@ -218,7 +218,7 @@ describe('nextConfiguration', () => {
     expect(next(Command.AddVoter, server('id2', Voter, 'addr1'))).toThrow(/duplicate address/);
   });
 
-  it('changes at most one server, so old and new majorities overlap', () => {
+  it('changes at most one server, so old and new majorities overlap', async () => {
     const suffrage = fc.constantFrom(Voter, Nonvoter, Staging);
     const ids = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd', 'e'), { minLength: 1 });
     const servers = ids.chain((names) =>
@@ -247,7 +247,7 @@ describe('nextConfiguration', () => {
         expect(quorumSize(next) + quorumSize(current)).toBeGreaterThan(all.size);
       }
     };
-    fc.assert(fc.property(servers, command, touched, run), runs(300));
+    await fc.assert(fc.property(servers, command, touched, run), runs(300));
   });
 });
 

@@ -19,7 +19,7 @@ export class ChunkBuffer {
       return null;
     }
     const blocks: Uint8Array[] = [];
-    for (let offset = 0; offset < chunk.length; ) {
+    for (let offset = 0; offset < chunk.length;) {
       const part = chunk.subarray(offset, offset + this.#block.length - this.#bufferedBytes);
       this.#block.set(part, this.#bufferedBytes);
       this.#bufferedBytes += part.length;

@@ -159,12 +159,12 @@ class Comparison {
 }
 
 describe('CowMap against a reference Map', () => {
-  it('yields point-in-time contents in insertion order from every snapshot and iterator', () => {
+  it('yields point-in-time contents in insertion order from every snapshot and iterator', async () => {
     const property = fc.property(actions, (list) => {
       const comparison = new Comparison();
       for (const action of list) comparison.perform(action);
       comparison.check();
     });
-    fc.assert(property, runs(3000));
+    await fc.assert(property, runs(3000));
   });
 });

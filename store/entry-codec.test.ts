@@ -44,8 +44,8 @@ const anyLog: fc.Arbitrary<Log> = fc.record({
 });
 
 describe('encodeLog and decodeRecord', () => {
-  it('round-trip arbitrary entries', () => {
-    fc.assert(
+  it('round-trip arbitrary entries', async () => {
+    await fc.assert(
       fc.property(fc.array(anyLog, { maxLength: 5 }), (logs) => {
         const pairs = logs.map(encodeLog);
         const decoded = pairs.map(({ key, record }) =>

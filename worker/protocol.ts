@@ -102,8 +102,7 @@ export type StreamRequest =
 
 /** The next bytes of a read. `null` marks the end of the data, or acknowledges another request. */
 export type StreamResponse =
-  | { readonly bytes: Uint8Array<ArrayBuffer> | null }
-  | { readonly error: EncodedValue };
+  { readonly bytes: Uint8Array<ArrayBuffer> | null } | { readonly error: EncodedValue };
 
 /** Byte offsets in the header that precedes the data and extensions of a packed entry. */
 const INDEX = 0;
@@ -148,7 +147,7 @@ export function packEntries(logs: readonly Log[]): Uint8Array<ArrayBuffer> {
 export function unpackEntries(bytes: Uint8Array): Log[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const logs: Log[] = [];
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const dataStart = offset + HEADER_BYTES;
     const dataEnd = dataStart + view.getUint32(offset + DATA_LENGTH);
     const entryEnd = dataEnd + view.getUint32(offset + EXTENSIONS_LENGTH);

@@ -8,7 +8,7 @@ on:
   workflow_dispatch:
     inputs:
       name:
-        description: A job, or a group (release, weekly, on-demand, node or all)
+        description: A job, or a group (release, weekly, on-demand or all)
         default: release
 
 permissions:
@@ -41,7 +41,7 @@ jobs:
     timeout-minutes: 120
     # tests.yml explains why this runs in a container.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size=2g
       # containerd cannot create overlay mounts on the container's own overlay file system.
       volumes: ['kubernetes:/kubernetes']

@@ -171,7 +171,7 @@ function count(servers: readonly ServerModel[]): { voters: number; running: numb
 const hasQuorum = ({ voters, running }: ReturnType<typeof count>) => running > voters / 2;
 
 describe('planning for any cluster with a quorum', () => {
-  it('preserves the quorum, and lets only the last change exhaust the failure tolerance', () => {
+  it('preserves the quorum, and lets only the last change exhaust the failure tolerance', async () => {
     const check = (
       members: string[],
       promotions: string[],
@@ -194,10 +194,10 @@ describe('planning for any cluster with a quorum', () => {
         if (i < plan.length - 1) expect(isSafe).toBe(true);
       }
     };
-    fc.assert(fc.property(clusters, someIDs, someIDs, fc.nat(6), check), runs(500));
+    await fc.assert(fc.property(clusters, someIDs, someIDs, fc.nat(6), check), runs(500));
   });
 
-  it('preserves the quorum, all running servers and a majority of voters during removals', () => {
+  it('preserves the quorum, all running servers and a majority of voters during removals', async () => {
     const check = (members: string[], minQuorum: number): void => {
       let servers = parseServers(members);
       const before = count(servers);
@@ -213,6 +213,6 @@ describe('planning for any cluster with a quorum', () => {
         expect(votes.voters).toBeGreaterThan(before.voters / 2);
       }
     };
-    fc.assert(fc.property(clusters, fc.nat(6), check), runs(500));
+    await fc.assert(fc.property(clusters, fc.nat(6), check), runs(500));
   });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { SEED } from '../../dev/fixtures/tier.ts';
 import { type RunningServer, SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
@@ -45,8 +45,8 @@ const data = fc.anything({
 
 it('gives a caller the same result on the leader and on a follower', async () => {
   const sim = new SimulatedCluster();
-  const responses = fc.sample(fc.oneof(text, error, data), { seed: SEED, numRuns: 300 });
-  const thrown = fc.sample(fc.oneof(error, text), { seed: SEED, numRuns: 100 });
+  const responses = await fc.sample(fc.oneof(text, error, data), { seed: SEED, numRuns: 300 });
+  const thrown = await fc.sample(fc.oneof(error, text), { seed: SEED, numRuns: 100 });
   const { a, b } = await sim.three({ respond: (command) => responses[Number(command)] });
   a.fsm.checkCommand = (command) => {
     const position = Number(Buffer.from(command ?? []).toString()) - responses.length;

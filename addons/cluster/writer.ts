@@ -181,7 +181,7 @@ export class Writer {
   #takeBatch(maxCommandSize: number): Write[] {
     const batch: Write[] = [];
     const room = this.#responses.room(this.#window.inFlight);
-    for (let batchBytes = 0; batchBytes < FULL_BATCH_BYTES && batch.length < room; ) {
+    for (let batchBytes = 0; batchBytes < FULL_BATCH_BYTES && batch.length < room;) {
       const write = this.#window.take();
       if (write === undefined) break;
       // The leader would close the connection, and leave the other writes on it in doubt.

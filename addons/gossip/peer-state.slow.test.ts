@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { createGossip } from './create-gossip.ts';
 
-// JSON.parse fails this test on Node.js 24 and 26, but not on 20 (nodejs/node#63785).
+// JSON.parse fails this test on Node.js 26 (nodejs/node#63785).
 it('returns the object keys of a state value unchanged', async () => {
   const gossip = await createGossip({ name: 'a', bind: '127.0.0.1:0', logger: silentLogger });
   onTestFinished(() => gossip.close());

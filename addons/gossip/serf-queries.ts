@@ -45,8 +45,7 @@ export interface RelayedResponse {
 
 /** Selects a query's recipients, by name or by matching a tag. */
 export type Filter =
-  | { readonly names: readonly string[] }
-  | { readonly tag: string; readonly expression: string };
+  { readonly names: readonly string[] } | { readonly tag: string; readonly expression: string };
 
 /** A member's response to a keyring query. */
 export interface KeyResult {

@@ -7,12 +7,7 @@ import { GossipError } from './wire/errors.ts';
  * @experimental
  */
 export type StateValue =
-  | string
-  | number
-  | boolean
-  | null
-  | readonly StateValue[]
-  | { readonly [key: string]: StateValue };
+  string | number | boolean | null | readonly StateValue[] | { readonly [key: string]: StateValue };
 
 /** One value in the state of a member. */
 export interface StateEntry {

@@ -36,7 +36,7 @@ export class StreamClient {
         this.#sockets.delete(socket);
         reject(new Error('connection closed without a response'));
       });
-      socket.on('data', (chunk) => {
+      socket.on('data', (chunk: Buffer) => {
         const response = reader.push(chunk);
         if (response === null) return;
         resolve(response);

@@ -105,7 +105,7 @@ export class StreamServer {
       // The rest of the request will never arrive.
       if (stream.unreadBytes > 0 || socket.bytesRead === 0) this.#drop(stream);
     });
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.#trackBuffered(stream, chunk.length);
       if (socket.destroyed) return;
       const message = reader.push(chunk);

@@ -65,8 +65,10 @@ function expectText(page: Page, selector: string) {
 async function doubleClick(page: Page, selector: string): Promise<void> {
   await page.hover(selector);
   for (const clickCount of [1, 2]) {
-    await page.mouse.down({ clickCount });
-    await page.mouse.up({ clickCount });
+    // Puppeteer passes on `clickCount`, but does not declare it.
+    const click = { button: 'left', clickCount } as const;
+    await page.mouse.down(click);
+    await page.mouse.up(click);
     await page.evaluate('new Promise(requestAnimationFrame)');
   }
 }

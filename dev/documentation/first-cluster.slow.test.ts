@@ -82,7 +82,7 @@ async function type(name: string, text: string): Promise<string> {
 function enter(line: string): Promise<string> {
   const [, name = '', prompt, text = ''] = /^(\w)([$>]) (.*)$/.exec(line) ?? [];
   if (prompt === '>') return type(name, text);
-  return start(name, text.replace(/^npx tsx (\w+)\.mts/, '$1.mjs').split(' '));
+  return start(name, text.replace(/^node (\w+)\.mts/, '$1.mjs').split(' '));
 }
 
 const allJoined = () => Promise.all([...terminals.values()].map(({ joined }) => joined));

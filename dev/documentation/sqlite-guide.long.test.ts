@@ -9,7 +9,7 @@ import { freeAddress } from '../processes/cluster/ports.ts';
 import { killChildren, type Program, startProgram } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { Writers } from '../processes/cluster/writers.ts';
-import { guideProject, HAS_SQLITE } from './worker-guide-project.ts';
+import { guideProject } from './worker-guide-project.ts';
 
 const DATABASE_MB = 200;
 const SLOW_STATEMENT_MS = 10_000;
@@ -266,10 +266,7 @@ async function startOver(cluster: Cluster): Promise<void> {
   await first.request('bootstrap', members);
 }
 
-it('applies each acknowledged write once through crashes, restores, a recovery and a reset', async ({
-  skip,
-}) => {
-  skip(!HAS_SQLITE, 'needs node:sqlite');
+it('applies each acknowledged write once through crashes, restores, a recovery and a reset', async () => {
   const project = guideProject();
   onTestFinished(async () => {
     await killChildren();

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { SYNC_STEP_BYTES } from '../../internal/files/bulk-file.ts';
 import { quorateWithInput } from '../fixtures/admin/admin-cluster.ts';
 import { countUnsyncedBytes } from '../fixtures/unsynced-bytes.ts';
-import { guideProject, HAS_SQLITE, runNode } from './worker-guide-project.ts';
+import { guideProject, runNode } from './worker-guide-project.ts';
 
 /** Calls the FSM as a node would, so that each test controls the order of the calls. */
 const PRELUDE = `
@@ -29,9 +29,8 @@ const PRELUDE = `
 `;
 
 let cwd = '';
-beforeEach(({ skip }) => {
+beforeEach(() => {
   cwd = guideProject();
-  skip(!HAS_SQLITE, 'needs node:sqlite');
 });
 afterEach(() => rm(cwd, { recursive: true, force: true }));
 

@@ -1,16 +1,12 @@
 /** Sets up the examples of the worker thread guides for tests. */
 import { execFile } from 'node:child_process';
 import { cpSync, writeFileSync } from 'node:fs';
-import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { ROOT } from '../root.ts';
 
 const EXAMPLES = ['examples/worker-fsm', 'examples/worker-snapshots'];
-
-/** False before Node.js 22.13. */
-export const HAS_SQLITE = isBuiltin('node:sqlite');
 
 /** Creates a temporary project that contains the examples' files, unchanged. */
 export function guideProject(): string {

@@ -38,7 +38,9 @@ describe('LinkProxy', () => {
 
   it('preserves byte order when the delay decreases', async () => {
     const received: Buffer[] = [];
-    const server = createServer((socket) => socket.on('data', (bytes) => received.push(bytes)));
+    const server = createServer((socket) =>
+      socket.on('data', (bytes: Buffer) => received.push(bytes)),
+    );
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     const { port } = Object(server.address());

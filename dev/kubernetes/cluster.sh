@@ -20,7 +20,7 @@ download() (
   mkdir -p "$TOOLS"
   cd "$TOOLS"
   conda_environment kube kubernetes-{server,client}=1.34 etcd coredns
-  conda_environment node nodejs=24
+  conda_environment node nodejs=26
   apt-get download -qq containerd runc containernetworking-plugins catatonit iptables libip{4,6}tc2
   for package in *.deb; do
     dpkg --extract "$package" .
@@ -30,7 +30,7 @@ download() (
   touch complete
 )
 
-# No registry is reachable, so this layer stands in for node:24-slim.
+# No registry is reachable, so this layer stands in for node:26-slim.
 build_base_layer() (
   programs=(/usr/bin/{sh,env,sleep,tar,test})
   mkdir -p "$LIVE"/image "$LIVE"/base/{etc,tmp,usr/local,usr/bin}

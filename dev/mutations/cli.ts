@@ -34,10 +34,7 @@ const SEED_LIMIT_MS = 60_000;
 const MAX_TEXT_LENGTH = 120;
 
 type Outcome =
-  | 'found'
-  | 'missed, but caught by its test'
-  | 'NOT CAUGHT'
-  | 'FAILING WITHOUT THE MUTANT';
+  'found' | 'missed, but caught by its test' | 'NOT CAUGHT' | 'FAILING WITHOUT THE MUTANT';
 
 /** Settings shared by all mutants in a run. */
 interface Run {

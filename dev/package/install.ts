@@ -39,8 +39,8 @@ export async function checkReadmeProgram(folder: string): Promise<void> {
   const [program, output] = [blocks[at], blocks[at + 1]];
   assert.ok(program && output?.language === 'text', 'the README has no program with its output');
   await writeFile(join(folder, 'counter.mts'), program.text);
-  const command = npmCommand('exec', '--no', '--', 'tsx', 'counter.mts');
-  const { stdout } = await run(...command, { cwd: folder, timeout: TIMEOUT_MS });
+  const options = { cwd: folder, timeout: TIMEOUT_MS };
+  const { stdout } = await run(process.execPath, ['counter.mts'], options);
   assert.equal(stdout, output.text);
 }
 

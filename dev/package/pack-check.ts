@@ -1,17 +1,14 @@
 /**
  * Packs the package, installs the tarball in a fresh project and tests it there. Also installs
  * from a Git URL.
- *
- * `npm run pack:check [-- --keep FOLDER]`. `--keep` preserves the project so that its `smoke.js`
- * can be run under other Node versions.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { copyFile, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { copyFile, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { parseArgs, promisify } from 'node:util';
+import { promisify } from 'node:util';
 import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
 import { checkGitInstall, checkReadmeProgram, installTarball } from './install.ts';
@@ -83,7 +80,12 @@ async function checkTypes(folder: string, specifiers: readonly string[]): Promis
   await writeFile(join(folder, 'consumer.ts'), `${lines.join('\n')}\n`);
   const options = ['--noEmit', '--strict', '--target', 'es2023', '--module', 'nodenext'];
   const types = ['--types', 'node', '--typeRoots', resolve('node_modules/@types')];
-  const args = [resolve('node_modules/typescript/bin/tsc'), ...options, ...types, 'consumer.ts'];
+  const args = [
+    resolve('node_modules/@typescript/native/bin/tsc'),
+    ...options,
+    ...types,
+    'consumer.ts',
+  ];
   await run(process.execPath, args, { cwd: folder });
 }
 
@@ -156,15 +158,9 @@ async function checkAll(folder: string): Promise<void> {
   );
 }
 
-const { values } = parseArgs({ options: { keep: { type: 'string' } } });
-if (values.keep === undefined) {
-  const folder = await mkdtemp(join(tmpdir(), 'quorate-pack-'));
-  try {
-    await checkAll(folder);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
-} else {
-  await mkdir(values.keep, { recursive: true });
-  await checkAll(resolve(values.keep));
+const folder = await mkdtemp(join(tmpdir(), 'quorate-pack-'));
+try {
+  await checkAll(folder);
+} finally {
+  await rm(folder, { recursive: true, force: true });
 }

@@ -90,9 +90,9 @@ class ParityChecker {
       // A class in the `errors` namespace.
       const { checker } = this.#view;
       const owner = entry?.symbols.get(name);
-      const alias = owner && checker.tryGetMemberInModuleExports(member, owner);
-      if (alias === undefined) return this.#report(item.go, `${name} has no ${member}`);
-      this.#checkDocComment(item.go, checker.getAliasedSymbol(alias), item.go);
+      const symbol = owner && checker.tryGetMemberInModuleExports(member, owner);
+      if (symbol === undefined) return this.#report(item.go, `${name} has no ${member}`);
+      this.#checkDocComment(item.go, symbol, item.go);
       value = Reflect.construct(Object(value)[member], []);
     }
     if (!(value instanceof Error)) this.#report(item.go, 'is not an Error');

@@ -57,7 +57,7 @@ export const PLATFORMS: readonly Platform[] = [
   {
     name: 'Windows under Wine',
     install: `${npm('--os=win32 --cpu=x64 --ignore-scripts')} &&
-      ${conda('--platform win-64 --no-deps nodejs=20.20.0')}`,
+      ${conda('--platform win-64 --no-deps nodejs=26')}`,
     build: 'wineboot --init && winecfg -v win10',
     start: 'wine tools/node.exe --import ./wine-lmdb.js main.js',
   },
@@ -132,7 +132,7 @@ export const PLATFORMS: readonly Platform[] = [
   },
   {
     name: 'TypeScript in CommonJS',
-    install: npm('typescript@6.0.3 @types/node@20.19.43'),
+    install: npm('typescript@7.1.2 @types/node@26.6.13'),
     build: 'tsc --module nodenext --strict --types node service.cts',
     start: `node --eval "require('./service.cjs').serve()"`,
   },

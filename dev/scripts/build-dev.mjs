@@ -1,5 +1,6 @@
 /**
- * Compiles each module into dist/ for the tools and examples: Node.js 20 cannot run TypeScript.
+ * Compiles each module into dist/ for the tools and examples, whose many processes would otherwise
+ * each strip the types again.
  * tsdown's unbundled mode is not suitable, because it reorders imports.
  */
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
@@ -24,7 +25,7 @@ const { outputFiles } = await build({
   entryPoints: modulesIn('.'),
   outdir: 'dist',
   outbase: '.',
-  target: 'es2023',
+  target: 'es2025',
   sourcemap: true,
   write: false,
 });

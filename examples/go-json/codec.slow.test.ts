@@ -14,7 +14,7 @@ function run(program: string): string {
   return execFileSync(process.execPath, args, { input, encoding: 'utf8', stdio: 'pipe' }).trim();
 }
 
-// JSON.parse fails this test on Node.js 24 and 26, but not on 20 (nodejs/node#63785).
+// JSON.parse fails this test on Node.js 26 (nodejs/node#63785).
 it('reads an escaped key after a key that matches the start of its source text', () => {
   const earlier = parseGoJSON(String.raw`{"Owner":"a","R\\u":1}`);
   const later = parseGoJSON(String.raw`{"Owner":"b","R\u0026D":2}`);

@@ -17,11 +17,11 @@ const INTEGER = /^-?\d+$/;
 
 /**
  * Like `JSON.parse`, but returns a bigint for an integer that is too large for a number, and
- * replaces unpaired surrogates as Go does. It also avoids a bug in Node.js 24 and 26, where
+ * replaces unpaired surrogates as Go does. It also avoids a bug in Node.js 26, where
  * `JSON.parse` can return the wrong key if the key contains an escape (nodejs/node#63785).
  *
- * The strings of `lossless-json` take about 30 times their size in memory, and Node.js 20 has
- * neither `JSON.rawJSON` nor a reviver that sees the source text.
+ * The strings of `lossless-json` take about 30 times their size in memory, and a reviver
+ * cannot avoid that bug.
  */
 export function parseGoJSON(json: string): unknown {
   if (typeof json !== 'string') throw new TypeError('expected a string: decode the bytes first');

@@ -184,8 +184,10 @@ describe(`the playground in ${BROWSER}`, () => {
     const stop = await page.waitForSelector('.actions ::-p-text(Stop)');
     await stop?.hover();
     for (const clickCount of [1, 2]) {
-      await page.mouse.down({ clickCount });
-      await page.mouse.up({ clickCount });
+      // Puppeteer passes on `clickCount`, but does not declare it.
+      const click = { button: 'left', clickCount } as const;
+      await page.mouse.down(click);
+      await page.mouse.up(click);
       await page.waitForSelector('.actions ::-p-text(Start with an empty disk)');
     }
     await page.locator('.actions ::-p-text(Write a value)').click({ count: 2 });

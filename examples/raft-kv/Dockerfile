@@ -1,5 +1,5 @@
 # See docs/operations/deployment.md#run-with-docker.
-FROM node:24-slim
+FROM node:26-slim
 WORKDIR /opt/raft-kv
 COPY package.json package-lock.json quorate-*.tgz ./
 RUN npm ci --omit=dev

@@ -1,13 +1,11 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import ts from 'typescript';
 import { expect, it, onTestFinished } from 'vitest';
 import { npmCommand, pack } from '../../dev/package/tarball.ts';
-import { ROOT } from '../../dev/root.ts';
 import {
   checkLinearizable,
   type KeyValueInput,
@@ -35,17 +33,8 @@ function createProject(project: string): URL {
     'msgpackr@2',
   );
   execFileSync(...install, { cwd: project });
-  mkdirSync(join(project, 'raft-kv'));
-  const sources = readdirSync(join(ROOT, 'examples/raft-kv'))
-    .filter((file) => file.endsWith('.ts') && !/^demo|\.test\./.test(file))
-    .map((file) => `raft-kv/${file}`);
-  const compilerOptions = { target: ts.ScriptTarget.ES2023, rewriteRelativeImportExtensions: true };
-  for (const file of [...sources, 'guarded-app.ts', 'http-guard.ts']) {
-    const source = readFileSync(join(ROOT, 'examples', file), 'utf8');
-    const { outputText } = ts.transpileModule(source, { compilerOptions });
-    writeFileSync(join(project, file.replace(/\.ts$/, '.js')), outputText);
-  }
-  return pathToFileURL(join(project, 'raft-kv/server.js'));
+  cpSync(join(project, 'node_modules/quorate/examples'), project, { recursive: true });
+  return pathToFileURL(join(project, 'raft-kv/server.ts'));
 }
 
 /** A reader and a writer on each server, which record what they see. */

@@ -1,4 +1,4 @@
-// An FSM for newWorkerFSM that replicates SQL statements. It needs Node.js 22.13 or later.
+// An FSM for newWorkerFSM that replicates SQL statements.
 //
 // The database is a scratch file that is derived from Raft's snapshot and log. The FSM deletes it at
 // every start and on every restore, so nothing that a crash, a reset or a recovery leaves behind can

@@ -26,12 +26,12 @@ it('returns the published check value, and zero for empty input', () => {
   expect(hex(new Crc64().digest())).toBe('0000000000000000');
 });
 
-it('matches the reference implementation for random input split at any offset', () => {
+it('matches the reference implementation for random input split at any offset', async () => {
   const property = fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(100), (bytes, cut) => {
     const checksum = new Crc64().update(bytes.subarray(0, cut)).update(bytes.subarray(cut));
     expect(hex(checksum.digest())).toBe(referenceCrc64(bytes));
   });
-  fc.assert(property, runs(500));
+  await fc.assert(property, runs(500));
 });
 
 it("matches the reference implementation at the fold loop's boundary lengths", () => {

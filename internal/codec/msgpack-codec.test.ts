@@ -158,14 +158,14 @@ describe('msgpackCodec', () => {
     expect([second, second?.buffer.byteLength]).toStrictEqual([part, 100]);
   });
 
-  it('interoperates with default msgpackr in both directions', () => {
+  it('interoperates with default msgpackr in both directions', async () => {
     const property = fc.property(fc.jsonValue(), fc.date({ noInvalidDate: true }), (json, date) => {
       // Default msgpackr does not preserve -0 or the key `__proto__`.
       const value = [JSON.parse(JSON.stringify(json).replaceAll('__proto__', '')), date, 5n];
       expect(unpack(encode(value))).toEqual(value);
       expect(decode(pack(value))).toEqual(value);
     });
-    fc.assert(property);
+    await fc.assert(property);
     expect(decode(hex('92 ca 3fc00000 d6 ff 00000001'))).toEqual([1.5, new Date(1000)]);
   });
 });
@@ -194,7 +194,7 @@ describe('msgpackCodec.decode', () => {
     expect(() => decode(hex(bytes))).toThrow(text);
   });
 
-  it('returns only values that can be re-encoded', () => {
+  it('returns only values that can be re-encoded', async () => {
     const property = fc.property(fc.uint8Array({ maxLength: 6 }), (bytes) => {
       let value: unknown;
       try {
@@ -204,7 +204,7 @@ describe('msgpackCodec.decode', () => {
       }
       return isDeepStrictEqual(decode(encode(value)), value);
     });
-    fc.assert(property, runs(2000));
+    await fc.assert(property, runs(2000));
   });
 
   it('does not allocate a backing array for an object with a numeric key', () => {

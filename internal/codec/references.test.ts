@@ -52,14 +52,14 @@ const anyGraph = fc
     return objects;
   });
 
-it('restores shared objects and cycles, and writes them to the same bytes again', () => {
+it('restores shared objects and cycles, and writes them to the same bytes again', async () => {
   const property = fc.property(anyGraph, (item) => {
     const bytes = encodeItem(item).slice();
     const restored = decodeItem(bytes);
     deepStrictEqual(observe(restored), observe(item));
     deepStrictEqual(encodeItem(restored), bytes);
   });
-  fc.assert(property, runs(200));
+  await fc.assert(property, runs(200));
 });
 
 it('numbers objects in the order of their bytes when containers are copied lazily', () => {

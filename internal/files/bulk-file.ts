@@ -26,7 +26,7 @@ export class BulkFile implements WritableFile {
   }
 
   async write(bytes: Uint8Array): Promise<void> {
-    for (let offset = 0; offset < bytes.length; ) {
+    for (let offset = 0; offset < bytes.length;) {
       const roomBytes = this.#stepBytes - (this.#writtenBytes % this.#stepBytes);
       const part = bytes.subarray(offset, offset + roomBytes);
       await this.#file.write(part);

@@ -90,7 +90,7 @@ function closeOnce(fd: number): () => Promise<void> {
 function writableFile(fd: number): WritableFile {
   return {
     async write(bytes) {
-      for (let written = 0; written < bytes.length; ) {
+      for (let written = 0; written < bytes.length;) {
         const { bytesWritten } = await runDiskOperation(() => writeFile(fd, bytes, written));
         written += bytesWritten;
       }
@@ -159,7 +159,7 @@ async function editableFile(path: string): Promise<EditableFile> {
   return {
     ...readableFile(fd),
     async write(bytes, position) {
-      for (let done = 0; done < bytes.length; ) {
+      for (let done = 0; done < bytes.length;) {
         const length = Math.min(bytes.length - done, MAX_BYTES);
         const write = () => writeFile(fd, bytes, done, length, position + done);
         done += (await runDiskOperation(write)).bytesWritten;

@@ -206,13 +206,13 @@ describe('Decoder', () => {
     expect(decoder('c0').time()).toBe(ZERO_TIME);
   });
 
-  it('round-trips timestamps in both formats, and the zone offset in the binary format', () => {
+  it('round-trips timestamps in both formats, and the zone offset in the binary format', async () => {
     const seconds = fc.integer({ min: -62_135_596_800, max: 253_402_300_799 });
     const nanoseconds = fc.integer({ min: 0, max: 999_999_999 });
     const zone = fc.option(
       fc.integer({ min: -50_000, max: 50_000 }).filter((offset) => offset > -60 || offset <= -120),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(seconds, nanoseconds, zone, (s, ns, offset) => {
         const time = new Timestamp(s, ns, offset);
         for (const format of ['binary', 'compact'] as const) {

@@ -91,7 +91,7 @@ describe('TermIndex', () => {
     expect(() => new TermIndex(overlapping)).toThrow(/must be sorted/);
   });
 
-  it('matches a reference model after arbitrary log operations', () => {
+  it('matches a reference model after arbitrary log operations', async () => {
     const run = (
       operations: readonly (typeof operation extends fc.Arbitrary<infer T> ? T : never)[],
     ) => {
@@ -123,6 +123,6 @@ describe('TermIndex', () => {
         expect(rebuilt.runs).toEqual(terms.runs);
       }
     };
-    fc.assert(fc.property(fc.array(operation, { maxLength: 30 }), run), runs(150));
+    await fc.assert(fc.property(fc.array(operation, { maxLength: 30 }), run), runs(150));
   });
 });

@@ -20,13 +20,13 @@ describe('heartbeatIntervalMs', () => {
 
 describe('randomTimeoutMs', () => {
   // Go: TestRandomTimeout
-  it('is at least the base and less than twice the base', () => {
+  it('is at least the base and less than twice the base', async () => {
     const draw = (seed: number, baseMs: number) => {
       const waitMs = randomTimeoutMs(seededRandom(seed), baseMs);
       expect(waitMs).toBeGreaterThanOrEqual(baseMs);
       expect(waitMs).toBeLessThan(2 * baseMs);
     };
-    fc.assert(fc.property(fc.integer(), fc.integer({ min: 1, max: 1_000_000 }), draw));
+    await fc.assert(fc.property(fc.integer(), fc.integer({ min: 1, max: 1_000_000 }), draw));
   });
 
   it('uses the whole range', () => {

@@ -178,7 +178,7 @@ export function splitItems(bytes: Uint8Array): Uint8Array[] | null {
   if (bytes[0] !== FORMAT) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const items: Uint8Array[] = [];
-  for (let at = 1; at + HEADER_BYTES <= bytes.length; ) {
+  for (let at = 1; at + HEADER_BYTES <= bytes.length;) {
     const length = view.getUint32(at);
     at += HEADER_BYTES;
     if (length === END_MARKER) return at === bytes.length ? items : null;

@@ -144,7 +144,7 @@ const anyState = fc.letrec((tie) => ({
 describe('a restored state', () => {
   it('behaves like the live one, and is written to the same bytes', async () => {
     const items = fc.array(anyState.filter((item) => item !== undefined));
-    const property = fc.asyncProperty(items, fc.boolean(), async (live, immutableItems) => {
+    const property = fc.property(items, fc.boolean(), async (live, immutableItems) => {
       const list = [...live];
       const fsm = typedFSM(listMachine(list, immutableItems));
       const before = await persistToBytes(await fsm.snapshot());

@@ -78,7 +78,7 @@ async function* readVerifiedChunks(
   // Reads the next chunk while the caller handles this one.
   let next = prefetchChunk(file, 0, chunkBytes);
   try {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const chunk = await next;
       if (chunk.length === 0) break;
       position += chunk.length;

@@ -162,7 +162,7 @@ describe('meta.json', () => {
     expect(() => decodeSnapshotMeta(text)).toThrow(message);
   });
 
-  it('throws only RaftError on randomly corrupted input', () => {
+  it('throws only RaftError on randomly corrupted input', async () => {
     const bytes = utf8(GOLDEN);
     const corruption = fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { maxLength: 4 });
     const property = fc.property(corruption, (changes) => {
@@ -181,6 +181,6 @@ describe('meta.json', () => {
       }
     });
     const raised: [number, number][] = [[GOLDEN.indexOf('1'), '2'.charCodeAt(0)]];
-    fc.assert(property, { ...runs(2000), examples: [[raised]] });
+    await fc.assert(property, { ...runs(2000), examples: [[raised]] });
   });
 });

@@ -93,7 +93,7 @@ it(
     const start = await check(path);
     let restarts = 0;
     let nextRestart = 0;
-    for (let count = 0; count < TRANSACTIONS; ) {
+    for (let count = 0; count < TRANSACTIONS;) {
       const phase = PHASES[Math.floor(count / TRANSACTIONS_PER_PHASE) % PHASES.length];
       if (phase === undefined) throw new Error('expected a phase');
       await writeOnce(store, phase);

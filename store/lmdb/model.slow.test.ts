@@ -1,6 +1,6 @@
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { commands, listBlocks } from '../../dev/fixtures/store/lmdb-blocks.ts';
@@ -97,7 +97,7 @@ const positionsOf = (store: Store) => [
 
 it('behaves like the in-memory store under random writes and restarts', async () => {
   const directory = await temporaryDirectory(onTestFinished);
-  const property = fc.asyncProperty(scenario, async ({ maxBlockBytes, steps }) => {
+  const property = fc.property(scenario, async ({ maxBlockBytes, steps }) => {
     const path = await mkdtemp(join(directory, 'run-'));
     const open = async () =>
       new LMDBStore(await LMDBEnvironment.open(path, 'newLMDBStore'), maxBlockBytes);

@@ -125,7 +125,7 @@ export function frameAt(
   const length = view.getUint32(LENGTH);
   const entriesEnd = Math.min(FRAME_HEADER_BYTES + length, view.byteLength);
   const entries: StoredEntry[] = [];
-  for (let at = FRAME_HEADER_BYTES; at + RECORD_HEADER_BYTES <= entriesEnd; ) {
+  for (let at = FRAME_HEADER_BYTES; at + RECORD_HEADER_BYTES <= entriesEnd;) {
     const record = at + RECORD_HEADER_BYTES;
     const end = record + view.getUint32(at + KEY_BYTES);
     if (end > entriesEnd) break;

@@ -176,7 +176,7 @@ function open(files: Disk, owner: string, segmentBytes = 6000): Promise<SegmentL
 
 async function contentsOf(log: SegmentLog): Promise<Log[]> {
   const found: Log[] = [];
-  for (let next = log.firstIndex; next !== 0 && next <= log.lastIndex; ) {
+  for (let next = log.firstIndex; next !== 0 && next <= log.lastIndex;) {
     const part = await log.read(next, log.lastIndex, 2000);
     found.push(...part);
     next += part.length;

@@ -39,7 +39,7 @@ async function* framesIn(file: ReadableFile, seed: number): AsyncGenerator<Segme
     }
     return frameAt(window.view(start, end), start, seed, start);
   };
-  for (let start = 0; start + SECTOR_BYTES <= sizeBytes; ) {
+  for (let start = 0; start + SECTOR_BYTES <= sizeBytes;) {
     // The first sector gives the size of the frame.
     const header = await parse(start, start + SECTOR_BYTES);
     const frame = header && (await parse(start, Math.min(header.end, sizeBytes)));

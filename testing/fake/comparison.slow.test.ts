@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { isLong, SEED } from '../../dev/fixtures/tier.ts';
 import {
@@ -380,7 +380,7 @@ async function compare(sequence: readonly Step[]): Promise<void> {
 
 it('behaves like a real node in random call sequences', { timeout: 900_000 }, async () => {
   const sequences = fc.array(steps, { maxLength: 20, size: 'max' });
-  const property = fc.asyncProperty(sequences, (sequence) => compare([...sequence, RESUME]));
+  const property = fc.property(sequences, (sequence) => compare([...sequence, RESUME]));
   await fc.assert(property, { seed: SEED, numRuns: isLong ? 2000 : 200 });
 });
 

@@ -134,7 +134,7 @@ describe('NetworkTransport over a custom stream layer', () => {
     await new Promise((resolve) => setImmediate(resolve));
     value?.respond(new TimeoutNowResponse(), null);
     const [response] = await new Promise<Uint8Array[]>((resolve) => {
-      socket.once('data', (...chunks) => resolve(chunks));
+      socket.once('data', (chunk: Buffer) => resolve([chunk]));
     });
     expect(response?.length).toBeGreaterThan(1);
   });

@@ -106,12 +106,12 @@ describe('NetworkTransport with untrusted clients', () => {
     const port = Number(server.localAddr().split(':').at(-1));
     const frames = Buffer.concat([encodeRequest(request), encodeRequest(request)]);
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: frames.length - 1 }), async (cut) => {
+      fc.property(fc.integer({ min: 1, max: frames.length - 1 }), async (cut) => {
         const replies = await new Promise<Buffer>((resolve, reject) => {
           const socket = net.connect({ host: '127.0.0.1', port, noDelay: true });
           const parts: Buffer[] = [];
           socket.on('error', reject);
-          socket.on('data', (part) => parts.push(part));
+          socket.on('data', (part: Buffer) => parts.push(part));
           socket.on('end', () => resolve(Buffer.concat(parts)));
           socket.write(frames.subarray(0, cut), () =>
             setImmediate(() => socket.end(frames.subarray(cut))),

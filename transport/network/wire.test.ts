@@ -348,9 +348,9 @@ describe('decoding corrupt input', () => {
     expect(buffer.length).toBeLessThanOrEqual(corrupt.length);
   }
 
-  it('throws only MsgpackError for mutated requests', () => {
+  it('throws only MsgpackError for mutated requests', async () => {
     const change = fc.record({ at: fc.nat(2000), to: fc.nat(255), drop: fc.nat(3) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...requests),
         fc.array(change, { minLength: 1, maxLength: 5 }),
@@ -369,8 +369,8 @@ describe('decoding corrupt input', () => {
     );
   });
 
-  it('throws only MsgpackError for random bytes', () => {
-    fc.assert(
+  it('throws only MsgpackError for random bytes', async () => {
+    await fc.assert(
       fc.property(fc.nat(4), fc.uint8Array({ minLength: 1, maxLength: 200 }), (type, garbage) =>
         readAll(type, garbage, 7),
       ),

@@ -220,8 +220,7 @@ export const readTimeoutNowResponse = newReader(TimeoutNowResponse, structs.Time
 
 /** A peer's reply: either its error, with the message verbatim, or its response. */
 export type WireReply<T> =
-  | { readonly error: Error }
-  | { readonly error: null; readonly response: T };
+  { readonly error: Error } | { readonly error: null; readonly response: T };
 
 /** Reads both values of a reply. */
 export function readRPCReply<T>(from: Decoder, read: Reader<T>): WireReply<T> {

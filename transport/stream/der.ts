@@ -20,7 +20,7 @@ export function malformed(): RaftError {
 /** Parses the DER values in `content`. Throws on encodings that OpenSSL might read differently. */
 export function parseDER({ content }: Pick<DERValue, 'content'>): DERValue[] {
   const values: DERValue[] = [];
-  for (let at = 0; at < content.length; ) {
+  for (let at = 0; at < content.length;) {
     const tag = content.readUInt8(at);
     const size = content.readUInt8(at + 1);
     if ((tag & 0x1f) === 0x1f || size === 0x80) throw malformed();

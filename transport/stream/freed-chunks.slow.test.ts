@@ -1,5 +1,3 @@
-// These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
-
 import { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';

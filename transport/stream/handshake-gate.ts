@@ -229,7 +229,7 @@ export class HandshakeGate {
         else if (event === 'tlsClientError') events.failed(value);
       };
       const view: unknown = Object.create(server, { emit: { value: emit } });
-      for (const listener of listeners) listener.call(view, stream);
+      for (const listener of listeners) Reflect.apply(listener, view, [stream]);
     };
     const context = { ...options, scheduler, startTLS };
     server.on('connection', (socket: net.Socket) => {

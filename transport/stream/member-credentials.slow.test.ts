@@ -1,4 +1,4 @@
-import { generateKeyPairSync, type KeyPairKeyObjectResult } from 'node:crypto';
+import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   ALT_NAMES,
@@ -39,7 +39,10 @@ function validFrom(timeMs: number): CertificateParts {
   return { validity: der(0x30, der(0x18, start), der(0x18, '29990101000000Z')) };
 }
 
-function withKeys({ publicKey, privateKey }: KeyPairKeyObjectResult, ...more: Buffer[]) {
+function withKeys(
+  { publicKey, privateKey }: Record<'publicKey' | 'privateKey', KeyObject>,
+  ...more: Buffer[]
+) {
   const parts = { publicKey: publicKey.export({ type: 'spki', format: 'der' }) };
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' });
   return { ...root.issue({ ...parts, ...withExtensions(...more) }), key };

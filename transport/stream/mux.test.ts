@@ -241,7 +241,7 @@ describe('PeekedConnection', () => {
       const random = seededRandom(seed);
       const text = 'qwertyuiop';
       const parts: string[] = [];
-      for (let at = 0; at < text.length; ) {
+      for (let at = 0; at < text.length;) {
         const next = at + 1 + Math.floor(random.next() * 4);
         parts.push(text.slice(at, next));
         at = next;

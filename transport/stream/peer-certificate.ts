@@ -1,5 +1,5 @@
 // Both of Node's peer certificate getters are unsafe with untrusted certificates.
-// `getPeerCertificate` aborts Node 24.16, uncatchably, if a name attribute is not a string.
+// `getPeerCertificate` aborts Node 26.1, uncatchably, if a name attribute is not a string.
 // `getPeerX509Certificate` never frees the chain that the peer has sent.
 import { X509Certificate } from 'node:crypto';
 import tls from 'node:tls';

@@ -72,7 +72,7 @@ function peerChain(socket: tls.TLSSocket): X509Certificate[] {
 function isMember(socket: tls.TLSSocket, raw: Buffer, known: TrustedCAs): boolean {
   if (known.readers.length === 0) return true;
   const presented = new X509Certificate(raw);
-  // Reading the chain can abort Node 24.16, so do it only when there is an intermediate CA.
+  // Reading the chain can abort Node 26.1, so do it only when there is an intermediate CA.
   const isDirect = isSignedBy([presented], [...known.members, ...known.readers]);
   return isMemberChain(isDirect ? [presented] : peerChain(socket), known);
 }

@@ -15,5 +15,5 @@ runs:
         init-shell: none
     - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
       with:
-        go-version: stable
+        go-version: '1.27'
         cache-dependency-path: dev/interop/go/*/*.sum

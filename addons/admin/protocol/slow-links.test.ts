@@ -17,7 +17,7 @@ const TIMED_OUT = 'ERR_TRANSPORT_TIMEOUT';
 
 /** Delivers one tick's worth of the bytes that `from` has written. */
 function deliver(from: UntrustedConnection, to: UntrustedConnection): void {
-  for (let leftBytes = TICK_BYTES; leftBytes > 0 && from.isOpen && !to.isPaused; ) {
+  for (let leftBytes = TICK_BYTES; leftBytes > 0 && from.isOpen && !to.isPaused;) {
     const chunk = from.written.shift();
     if (chunk === undefined) return;
     if (chunk.length > leftBytes) from.written.unshift(chunk.subarray(leftBytes));

@@ -1,5 +1,3 @@
-// These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
-
 import { expect, it } from 'vitest';
 import { detach, freedBytes } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';

@@ -40,7 +40,7 @@ export async function* rechunk(
     ownsChunks &&= isPrivateStream(source);
     assertNotFreed('a chunk of the snapshot', whole);
     const { length } = whole;
-    for (let offset = 0; offset < length; ) {
+    for (let offset = 0; offset < length;) {
       const part = whole.subarray(offset, offset + CHUNK_BYTES - sizeBytes);
       chunk.set(part, sizeBytes);
       sizeBytes += part.length;

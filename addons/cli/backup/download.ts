@@ -92,7 +92,7 @@ async function* readBackupChunks(
   server: Recipient,
   stream: string,
 ): AsyncGenerator<Uint8Array, void> {
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const chunk = await connection.call(server, READ_BACKUP, { stream, offset }, STREAM_EXPIRY_MS);
     if (chunk.length === 0) return;
     offset += chunk.length;

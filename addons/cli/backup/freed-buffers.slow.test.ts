@@ -81,7 +81,7 @@ class KeepingFSM implements FSM {
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     const state = await buffer(reader);
     this.commands = [];
-    for (let at = 0; at < state.length; ) {
+    for (let at = 0; at < state.length;) {
       const start = at + LENGTH_BYTES;
       at = start + state.readUInt32BE(at);
       this.commands.push(state.subarray(start, at));

@@ -39,8 +39,7 @@ export interface LockRow {
 
 /** A possibly truncated list of locks, or the error from fetching it. */
 export type Locks =
-  | { readonly rows: readonly LockRow[]; readonly hasMore: boolean }
-  | { readonly error: string };
+  { readonly rows: readonly LockRow[]; readonly hasMore: boolean } | { readonly error: string };
 
 /** The response to `GET /view?after=SERIAL`. */
 export interface View {

@@ -23,7 +23,7 @@ export class SourceFile {
     if (end > this.sizeBytes)
       throw this.corruptionError(`expected ${end} bytes, got ${this.sizeBytes}`);
     const bytes = Buffer.allocUnsafe(length);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const count = readSync(this.descriptor, bytes, done, length - done, position + done);
       if (count === 0) throw this.corruptionError('the file was truncated while being read');
       done += count;

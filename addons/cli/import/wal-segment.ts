@@ -49,7 +49,7 @@ function decodeEntry(bytes: Buffer): Log {
 /** Returns the entries and end offset of the batch at `start`; `null` if it is torn or corrupt. */
 function readBatch(file: SourceFile, start: number): { entries: Buffer[]; end: number } | null {
   const ranges: [offset: number, length: number][] = [];
-  for (let at = Math.max(start, FILE_HEADER_BYTES); at + FRAME_BYTES <= file.sizeBytes; ) {
+  for (let at = Math.max(start, FILE_HEADER_BYTES); at + FRAME_BYTES <= file.sizeBytes;) {
     const frame = file.read(at, FRAME_BYTES);
     const type = frame.readUInt32LE(0);
     const value = frame.readUInt32LE(4);

@@ -102,7 +102,7 @@ export class Session {
     const entries = new Map<number, number>();
     // The server given on the command line may be the one that stopped.
     const addresses = [this.address, ...before.members.map(({ address }) => address)];
-    for (let turn = 0; systemClock.monotonicMs() < endMs; ) {
+    for (let turn = 0; systemClock.monotonicMs() < endMs;) {
       const found = await this.survey(addresses[turn % addresses.length]);
       const follower = statusesOf(found).find(
         (one) => withoutAdmin.has(one.leader) && isDecisive(one),

@@ -20,7 +20,6 @@ const anything = fc.anything({
   withSet: true,
   withSparseArray: true,
   withTypedArray: true,
-  withUnicodeString: true,
 });
 
 class List {
@@ -46,7 +45,7 @@ it('either rejects a value or replicates it unchanged, even through a snapshot',
   await replicas.allReady();
   const isFollower = replicas.get('a').node?.raft?.state() === RaftState.Follower;
   const follower = replicas.get(isFollower ? 'a' : 'b');
-  const values = fc.sample(anything, runs(1000));
+  const values = await fc.sample(anything, runs(1000));
   const results = await replicas.call(follower, (node) =>
     Promise.allSettled(values.map((value) => node.apply('', value, 0))),
   );

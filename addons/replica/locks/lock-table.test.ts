@@ -131,7 +131,7 @@ it('starts the retention of a delayed job record when its entry is applied', () 
   expect(fixture.table.isDone('late')).toBe(true);
 });
 
-it('either rejects an arbitrary command or applies it and stays usable', () => {
+it('either rejects an arbitrary command or applies it and stays usable', async () => {
   const field = fc.oneof(fc.constantFrom('a', 'b', 'shared', 1, 1000, true, null), fc.anything());
   const names = ['id', 'name', 'mode', 'lease', 'ifAvailable', 'token', 'keepMs', 'releases'];
   const command = fc.record({
@@ -139,7 +139,7 @@ it('either rejects an arbitrary command or applies it and stays usable', () => {
     kind: fc.constantFrom('request', 'record', 'drop', 'renew'),
     opens: fc.oneof(field, fc.record({ server: field, ttlMs: field })),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(command, fc.anything())), (values) => {
       const fixture = new Fixture();
       fixture.request('a');

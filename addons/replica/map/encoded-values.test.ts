@@ -25,11 +25,11 @@ const writes = fc.array(write, { maxLength: 2 }).chain(arrayOf);
 const changes = joined(nameOf('changes'), fc.oneof(writes, writes, value));
 const transaction = fc.array(changes, { minLength: 1, maxLength: 2 }).chain(objectOf);
 
-it('treats non-canonical encodings and repeated fields the same as the canonical command', () => {
+it('treats non-canonical encodings and repeated fields the same as the canonical command', async () => {
   const asSent = new MapHarness();
   const asDecoded = new MapHarness();
   let applied = 0;
-  for (const bytes of fc.sample(fc.oneof(write, transaction), runs(1000))) {
+  for (const bytes of await fc.sample(fc.oneof(write, transaction), runs(1000))) {
     const data = Uint8Array.from(bytes);
     const command = msgpackCodec.decode(data);
     try {

@@ -40,7 +40,7 @@ describe.each(MAP_KINDS)('list() on a map %s', (kind) => {
   it('matches a reference model after arbitrary writes', async () => {
     const log = await MapHarness.open(kind);
     const model = new Map<MapKey, number>();
-    for (const [at, one] of fc.sample(step, runs(300)).entries()) {
+    for (const [at, one] of (await fc.sample(step, runs(300))).entries()) {
       for (const key of one.set) {
         log.apply({ set: [key, at] });
         model.set(key, at);

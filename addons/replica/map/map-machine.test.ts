@@ -271,7 +271,7 @@ describe('a command', () => {
       }),
     );
     let applied = 0;
-    const property = fc.asyncProperty(fc.array(command, { minLength: 10 }), async (commands) => {
+    const property = fc.property(fc.array(command, { minLength: 10 }), async (commands) => {
       const steady = new MapHarness();
       const restarting = new MapHarness();
       for (const one of commands) {

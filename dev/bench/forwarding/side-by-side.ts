@@ -28,7 +28,7 @@ export interface Side {
 
 /** Counts writes instead of time, so that a busy machine does not measure the compiler. */
 async function warmUp(side: Side, load: Load, { seconds }: Plan): Promise<void> {
-  for (let writes = 0; writes < load.warmUpWrites; ) {
+  for (let writes = 0; writes < load.warmUpWrites;) {
     writes += numberField(await side.write(load, seconds), 'ops');
   }
 }

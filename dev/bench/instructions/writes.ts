@@ -92,7 +92,7 @@ const write = await (load.isReplica ? startReplicas : startNodes)(directory);
 
 /** The writers begin together, so that the batches are the same in each run. */
 async function writeAll(writes: number, writers: number): Promise<void> {
-  for (let count = 0; count < writes; ) {
+  for (let count = 0; count < writes;) {
     const batch: PromiseLike<unknown>[] = [];
     for (; batch.length < writers; count += 1) batch.push(write(count));
     await Promise.all(batch);

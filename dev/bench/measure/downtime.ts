@@ -16,7 +16,7 @@ async function longestWait(cluster: ProcessCluster, leader: string, isOver: () =
   const cmd = { op: 'set', key: 'failover', value: 'x' };
   let at = ids.indexOf(leader);
   let longestMs = 0;
-  for (let startMs = performance.now(); ; ) {
+  for (let startMs = performance.now(); ;) {
     try {
       await cluster.request(ids[at % ids.length] ?? leader, 'apply', { cmd });
       const nowMs = performance.now();

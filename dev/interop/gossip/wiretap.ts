@@ -81,7 +81,7 @@ export class Wiretap {
   #forward(socket: Socket): void {
     const chunks: Buffer[] = [];
     this.#streams.push(chunks);
-    socket.on('data', (chunk) => chunks.push(chunk));
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk));
     const member = connect(this.#target, '127.0.0.1');
     for (const [from, to] of [
       [socket, member],

@@ -38,7 +38,7 @@ export async function dump(directory: string): Promise<string[]> {
   const store = await newLMDBStore({ path: join(directory, 'raft') });
   const terms = [KEY_CURRENT_TERM, KEY_LAST_VOTE_TERM].map((key) => store.getUint64(key));
   const lines = [[...terms, Buffer.from(store.get(KEY_LAST_VOTE_CANDIDATE))].join(' ')];
-  for (let next = store.firstIndex(); next > 0 && next <= store.lastIndex(); ) {
+  for (let next = store.firstIndex(); next > 0 && next <= store.lastIndex();) {
     for (const log of await store.getLogRange(next, store.lastIndex(), 1 << 20)) {
       const { index, term, type, data, extensions, appendedAt } = log;
       const time = [appendedAt.unixSeconds, appendedAt.nanoseconds];

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MsgpackError } from '../../../internal/msgpack/error.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -112,7 +112,7 @@ function retainedBytes(): number {
 }
 
 describe('frame decoder fuzzing', () => {
-  it(`decodes or rejects ${FRAMES} mutated frames in bounded time and memory`, () => {
+  it(`decodes or rejects ${FRAMES} mutated frames in bounded time and memory`, async () => {
     const before = retainedBytes();
     let accepted = 0;
     let rejected = 0;
@@ -132,7 +132,7 @@ describe('frame decoder fuzzing', () => {
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     try {
-      fc.assert(property, { numRuns: FRAMES / FRAMES_PER_RUN, seed: SEED });
+      await fc.assert(property, { numRuns: FRAMES / FRAMES_PER_RUN, seed: SEED });
     } finally {
       Error.stackTraceLimit = stackTraceLimit;
     }

@@ -91,7 +91,7 @@ export class LinkProxy {
 
   #watchForLastRequest(from: Socket, to: Socket, text: string): void {
     const requests: Uint8Array[] = [];
-    from.on('data', (bytes) => requests.push(bytes));
+    from.on('data', (bytes: Buffer) => requests.push(bytes));
     to.on('data', () => {
       if (this.#lastRequestText !== text || !Buffer.concat(requests).includes(text)) return;
       this.#lastRequestText = null;
@@ -115,7 +115,7 @@ export class LinkProxy {
     from.on('error', onClose).on('close', onClose);
     // Preserve ordering even if the delay is reduced while data is queued.
     let passed = Promise.resolve();
-    from.on('data', (bytes) => {
+    from.on('data', (bytes: Buffer) => {
       record(bytes);
       const dueMs = performance.now() + this.#delayMs;
       passed = passed.then(() => this.#writeWhenDue(from, to, bytes, dueMs));

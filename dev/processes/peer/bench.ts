@@ -20,7 +20,7 @@ async function closedLoop(
   const timesMs: number[] = [];
   const endMs = performance.now() + limitMs;
   const client = async () => {
-    for (let startMs = performance.now(); startMs < endMs; ) {
+    for (let startMs = performance.now(); startMs < endMs;) {
       await operation();
       const nowMs = performance.now();
       timesMs.push(nowMs - startMs);
@@ -158,7 +158,7 @@ const ballast = new Map<string, object>();
 /** Applies `--tune-gc` and `--ballast`. @throws Error if `tuneGC()` has no effect */
 export function prepareHeap(options: PeerOptions): void {
   if (options.tunesGC && !tuneGC()) {
-    throw new Error(`--tune-gc: tuneGC() has no effect on Node ${process.version}; use Node 24`);
+    throw new Error(`--tune-gc: tuneGC() has no effect on Node ${process.version}; use Node 26`);
   }
   for (let id = 0; id < options.ballast; id += 1) {
     ballast.set(`key${id}`, { id, name: `n${id}`, tags: [id] });

@@ -42,7 +42,7 @@ export async function persistLines(
     text = '';
   }
   await sink.write(Buffer.from(text));
-  for (let at = 0; at < bulk; ) at += await sink.write(bulkAt(at, bulk - at));
+  for (let at = 0; at < bulk;) at += await sink.write(bulkAt(at, bulk - at));
 }
 
 function snapshotError(what: string): Error {
@@ -115,7 +115,7 @@ class LineReader {
 
   /** Verifies and discards the padding, so that large snapshots need little memory. */
   #bulk(chunk: Uint8Array, sizeBytes: number): void {
-    for (let left = chunk; left.length > 0; ) {
+    for (let left = chunk; left.length > 0;) {
       if (this.#bulkAt === sizeBytes) throw snapshotError('trailing bytes');
       const expected = bulkAt(this.#bulkAt, Math.min(left.length, sizeBytes - this.#bulkAt));
       if (Buffer.compare(left.subarray(0, expected.length), expected) !== 0) {

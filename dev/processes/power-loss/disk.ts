@@ -67,7 +67,7 @@ function tear(change: Change, random: Random): Change[] {
   if (roll < 0.25) return [];
   if (roll < 0.5) return [change];
   const kept: Change[] = [];
-  for (let at = 0; at < change.bytes.length; ) {
+  for (let at = 0; at < change.bytes.length;) {
     const offset = change.offset + at;
     const length = SECTOR_BYTES - (offset % SECTOR_BYTES);
     const bytes = change.bytes.subarray(at, at + length);

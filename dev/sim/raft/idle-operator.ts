@@ -232,7 +232,7 @@ export class IdleOperator {
     const { checker, write } = this.#cluster.world;
     const survivorsAtStart = this.#survivors().length;
     let error: Error | null = null;
-    for (let calls = 0; calls < maxCalls && checker.violation === null; ) {
+    for (let calls = 0; calls < maxCalls && checker.violation === null;) {
       const before = this.#progress();
       write?.('--', `the operator tries to ${kind} ${id}`);
       error = await this.#callLeader(call);

@@ -317,7 +317,7 @@ describe('log up-to-date check', () => {
 });
 
 describe('arbitrary sequences of vote requests', () => {
-  it('votes at most once per term and persists the vote before replying', () => {
+  it('votes at most once per term and persists the vote before replying', async () => {
     const request = fc.record({
       from: fc.constantFrom('b', 'c', 'd', 'z'),
       term: fc.nat({ max: 6 }),
@@ -351,6 +351,6 @@ describe('arbitrary sequences of vote requests', () => {
         winners.set(fields.term, from);
       }
     };
-    fc.assert(fc.property(fc.array(request, { maxLength: 12 }), vote), runs(300));
+    await fc.assert(fc.property(fc.array(request, { maxLength: 12 }), vote), runs(300));
   });
 });

@@ -57,7 +57,7 @@ export function trackConfiguration(
 
 /** Tracks the terms, configurations and proposed cluster ID of newly appended entries. */
 export function trackEntries(node: NodeState, entries: readonly Log[]): void {
-  for (let at = 0; at < entries.length; ) {
+  for (let at = 0; at < entries.length;) {
     const first = at;
     const term = entries[first]?.term ?? 0;
     while (at < entries.length && entries[at]?.term === term) at += 1;

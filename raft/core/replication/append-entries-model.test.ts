@@ -40,7 +40,7 @@ function modelAppend(log: number[], prev: number, prevTerm: number, sent: number
 }
 
 describe('a follower’s log', () => {
-  it('matches the figure 2 reference model for any valid request sequence', () => {
+  it('matches the figure 2 reference model for any valid request sequence', async () => {
     const follow = (leaderTerms: readonly LeaderTerm[]) => {
       const node = newNode({ log: [], currentTerm: 0 });
       const model: number[] = [];
@@ -74,6 +74,6 @@ describe('a follower’s log', () => {
         }
       });
     };
-    fc.assert(fc.property(fc.array(leaderTerm, { maxLength: 8 }), follow), runs(150));
+    await fc.assert(fc.property(fc.array(leaderTerm, { maxLength: 8 }), follow), runs(150));
   });
 });

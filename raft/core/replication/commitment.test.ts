@@ -109,7 +109,7 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(12);
   });
 
-  it('matches a reference model for arbitrary match indexes and voters', () => {
+  it('matches a reference model for arbitrary match indexes and voters', async () => {
     const ids = ['a', 'b', 'c', 'd', 'e'];
     const someVoters = fc.subarray(ids, { minLength: 1 });
     const event = fc.oneof(
@@ -143,6 +143,6 @@ describe('Commitment', () => {
         expect(moved).toBe(committed > before);
       }
     };
-    fc.assert(fc.property(someVoters, fc.nat({ max: 5 }), fc.array(event), agree), runs(200));
+    await fc.assert(fc.property(someVoters, fc.nat({ max: 5 }), fc.array(event), agree), runs(200));
   });
 });

@@ -252,7 +252,7 @@ function heal(model: ReplicationModel): number {
 }
 
 describe('replication liveness', () => {
-  it('catches a follower up and keeps sending heartbeats after any sequence of failures', () => {
+  it('catches a follower up and keeps sending heartbeats after any sequence of failures', async () => {
     const live = (log: readonly number[], events: readonly Event[]) => {
       const model = new ReplicationModel(log);
       for (const now of events) model.handle(now);
@@ -264,7 +264,7 @@ describe('replication liveness', () => {
     };
     const logs = fc.constantFrom([], [1], [1, 1, 2, 3, 3], [1, 1, 1, 1, 1, 1, 1], [1, 2, 2]);
     const property = fc.property(logs, fc.array(event, { maxLength: 60 }), live);
-    fc.assert(property, runs(150));
+    await fc.assert(property, runs(150));
   });
 
   it('cancels the backoff as soon as heartbeats succeed again', () => {

@@ -117,7 +117,7 @@ function committed(node: NodeState, upTo: number): (number | undefined)[] {
 }
 
 describe('arbitrary malicious requests', () => {
-  it('never crash a node or change a committed entry', () => {
+  it('never crash a node or change a committed entry', async () => {
     const run = (make: () => NodeState, inputs: readonly MainInput[]) => {
       const node = make();
       const { commitIndex, snapshotIndex } = node;
@@ -134,10 +134,10 @@ describe('arbitrary malicious requests', () => {
       expect(node.snapshotIndex).toBe(snapshotIndex);
     };
     const some = fc.array(input, { minLength: 1, maxLength: 6 });
-    fc.assert(fc.property(fc.constantFrom(...nodes), some, run), runs(2000));
+    await fc.assert(fc.property(fc.constantFrom(...nodes), some, run), runs(2000));
   });
 
-  it('do not raise the term so far that no election is possible', () => {
+  it('do not raise the term so far that no election is possible', async () => {
     const run = (make: () => NodeState, inputs: readonly MainInput[]) => {
       const node = make();
       for (const one of inputs) step(node, one);
@@ -145,7 +145,7 @@ describe('arbitrary malicious requests', () => {
     };
     const some = fc.array(input, { minLength: 1, maxLength: 6 });
     const joined = fc.constantFrom(...nodes.filter((make) => make().terms.lastIndex > 0));
-    fc.assert(fc.property(joined, some, run), runs(1000));
+    await fc.assert(fc.property(joined, some, run), runs(1000));
   });
 });
 

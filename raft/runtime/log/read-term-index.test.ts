@@ -42,7 +42,7 @@ describe('readTermIndex', () => {
 
   it('matches the result of reading every entry', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: 50 }), termLengths, async (first, lengths) => {
+      fc.property(fc.integer({ min: 1, max: 50 }), termLengths, async (first, lengths) => {
         const { store, slow: expected } = storeOf(first, lengths, null);
         expect((await readTermIndex(store, 0)).runs).toEqual(expected.runs);
       }),
@@ -52,7 +52,7 @@ describe('readTermIndex', () => {
 
   it('handles the gap that a user restore leaves at its snapshot index', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 1, max: 50 }),
         termLengths,
         fc.nat(),
@@ -184,7 +184,7 @@ describe('startup with the gaps that Go leaves', () => {
 
   it('accepts every gap that the snapshot covers, and keeps the entries after the last', async () => {
     await fc.assert(
-      fc.asyncProperty(parts, fc.nat(), async (lengths, offset) => {
+      fc.property(parts, fc.nat(), async (lengths, offset) => {
         const { store, all } = goLog(lengths);
         const start = all.firstContiguousIndex;
         const index = start - 1 + (offset % (all.lastIndex - start + 2));

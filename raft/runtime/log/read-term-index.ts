@@ -62,7 +62,7 @@ async function readTermsAfterGaps(
   read: ReadTerm,
 ): Promise<TermIndex> {
   const isMissing = async (index: number) => (await read(index)) === undefined;
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     try {
       return await readTermIndex(logs, snapshotIndex, from, read);
     } catch (error) {

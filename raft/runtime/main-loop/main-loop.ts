@@ -313,7 +313,7 @@ export class MainLoop {
     if (this.#turnScheduled && !this.#flushing) return undefined;
     const batch: EntryProposal[] = [];
     const { batchEntries, batchBytes } = this.#limits;
-    for (let bytes = 0; ; ) {
+    for (let bytes = 0; ;) {
       if (batch.length >= batchEntries) break;
       if (bytes >= batchBytes) break;
       const proposal = this.#proposals.dequeue();

@@ -12,7 +12,7 @@ const INTERVAL_MS = 10_000;
  * if the log is empty. Go: `oldestLog`.
  */
 export async function oldestLog(logs: LogStore): Promise<Log> {
-  for (let failedIndex = 0; ; ) {
+  for (let failedIndex = 0; ;) {
     const firstIndex = await logs.firstIndex();
     if (firstIndex === 0) throw ErrLogNotFound;
     try {

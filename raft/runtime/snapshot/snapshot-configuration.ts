@@ -71,7 +71,7 @@ async function readConfigurationAt(
     configuration: base.configuration,
     configurationIndex: base.configurationIndex,
   };
-  for (let next = snapshotIndex + 1; next <= index; ) {
+  for (let next = snapshotIndex + 1; next <= index;) {
     stopSignal.throwIfAborted();
     const batch = await entries.scan(next, index, dependencies.limits.scanBatchBytes);
     if (batch.length === 0) return null;

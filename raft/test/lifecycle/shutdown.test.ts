@@ -13,7 +13,7 @@ async function writeUntil(isDone: () => boolean, nodes: readonly TestNode[], now
   let longestMs = 0;
   while (!isDone()) {
     const startMs = nowMs();
-    for (let error: Error | null = ErrNotLeader; error !== null; ) {
+    for (let error: Error | null = ErrNotLeader; error !== null;) {
       const leader = leadersOf(nodes)[0] ?? nodes[0];
       error = (await leader?.raft.apply(utf8('x')).error()) ?? null;
       await leader?.clock.sleep(1);

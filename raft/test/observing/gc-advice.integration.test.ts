@@ -60,10 +60,10 @@ async function startLeader(logger: CapturingLogger) {
 }
 
 it.each([
-  ['Node.js 24', { node: '24.0.0' }, 4096, true],
-  ['Node.js 24 with a small heap limit', { node: '24.0.0' }, 256, false],
-  ['Node.js 22', { node: '22.12.0' }, 4096, false],
-  ['Bun', { node: '24.3.0', bun: '1.3.0' }, 4096, false],
+  ['Node.js 26', { node: '26.0.0' }, 4096, true],
+  ['Node.js 26 with a small heap limit', { node: '26.0.0' }, 256, false],
+  ['an unknown Node.js release', { node: '99.0.0' }, 4096, false],
+  ['Bun', { node: '26.3.0', bun: '1.3.0' }, 4096, false],
 ])('recommends tuneGC() only if it helps: %s', async (_, versions, heapLimitMiB, helps) => {
   const logger = new CapturingLogger();
   const raft = await startLeader(logger);

@@ -337,7 +337,7 @@ describe('§5.3 Log replication', () => {
     const peer = peerOf(node, 'b');
     peer.sending = false;
     let out = step(node, { kind: 'propose', proposals: [command] });
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       const request = singleEffect(out, 'sendAppend');
       completeSend(node, request);
       tried.push(request.prevIndex);

@@ -1,5 +1,3 @@
-// These are slow tests because CI runs the others only on Node.js 20, which cannot free a buffer.
-
 import { describe, expect, it, type TestContext, vi } from 'vitest';
 import { TestCA } from '../../../dev/fixtures/certificates.ts';
 import { recordFreedSizes } from '../../../dev/fixtures/freed-buffers.ts';

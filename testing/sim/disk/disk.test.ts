@@ -216,7 +216,7 @@ describe('snapshots on a simulated disk', () => {
     const transport = new SimTransport(network, process, 'sim:p', 100);
     /** Advances virtual time until `promise` settles. */
     const runUntilSettled = async <T>(promise: Promise<T>): Promise<T> => {
-      for (const box = track(promise); box.now === 'pending'; ) await run(1);
+      for (const box = track(promise); box.now === 'pending';) await run(1);
       return promise;
     };
     const until = async (condition: () => boolean): Promise<void> => {

@@ -133,7 +133,7 @@ class Wire implements Flow {
 
   /** Discards up to `count` of the most recently sent bytes. */
   dropLast(count: number): void {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const sent = this.#unsent.length === 0 ? this.#sent.pop() : undefined;
       const last = sent?.segment ?? this.#unsent.pop();
       if (last === undefined) return;

@@ -262,7 +262,7 @@ describe('reading a durable map', () => {
     paused.next();
     const seen = new Set<string>();
     const restoring = log.restore(other.log);
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       isDone = (await Promise.race([restoring, nextTurn()])) === log;
       seen.add(`${map.size} ${String(map.get(0))[0]} ${map.has(150)}`);
     }

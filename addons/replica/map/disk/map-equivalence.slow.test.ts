@@ -78,7 +78,7 @@ async function observableState(log: MapHarness): Promise<unknown> {
 }
 
 it('returns the same responses, reads and digests from in-memory and durable maps', async () => {
-  const property = fc.asyncProperty(fc.array(step, { minLength: 40 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 40 }), async (steps) => {
     const memory = new MapHarness();
     const disk = await MapHarness.open('on disk');
     const { machine } = disk;

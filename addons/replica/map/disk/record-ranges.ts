@@ -52,7 +52,7 @@ export function* scanInChunks(
   [first, end]: KeyRange,
   read: (rest: KeyRange) => RecordChunk,
 ): Generator<Pair> {
-  for (let start = first; start < end; ) {
+  for (let start = first; start < end;) {
     const chunk = read([start, end]);
     start = chunk.end;
     yield* chunk.pairs;

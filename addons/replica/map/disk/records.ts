@@ -195,7 +195,7 @@ export class Records {
 
   /** Waits for requested writes, and discards transactions committed after them. */
   async close(): Promise<void> {
-    for (let last = null; last !== this.#lastWrite; ) {
+    for (let last = null; last !== this.#lastWrite;) {
       last = this.#lastWrite;
       await last.catch(() => {});
     }
