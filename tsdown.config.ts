@@ -49,13 +49,10 @@ export default defineConfig([
     name: 'bundle',
     entry: entries(/dist\/bundle\/(.*)\.js$/),
     outDir: 'dist/bundle',
-    // Folding constants keeps browser bundles small. Names and line breaks stay, for stack traces.
+    // Folding constants keeps browser bundles small. Compression would inline functions, and so
+    // remove them from stack traces.
     inputOptions: { optimization: { inlineConst: { mode: 'all', pass: 3 } } },
-    minify: {
-      compress: { keepNames: { function: true, class: true }, sequences: false, joinVars: false },
-      mangle: false,
-      codegen: { removeWhitespace: false },
-    },
+    minify: 'dce-only',
     deps: { neverBundle: [/^node:/, '#pino', CLI_LIBRARIES], onlyBundle: ['modern-tar'] },
     plugins: [dropBareImports],
     outputOptions: {
