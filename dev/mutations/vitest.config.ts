@@ -17,6 +17,14 @@ export default defineConfig({
         path === join(ROOT, mutant.file) ? applyMutant(source, mutant) : null,
     },
   ],
-  // Threads die with the killed process; forks would keep running.
-  test: { include: [mutant.test], pool: 'threads', bail: 1, reporters: 'dot', testTimeout: 60_000 },
+  test: {
+    include: [mutant.test],
+    // Threads die with the killed process; forks would keep running.
+    pool: 'threads',
+    // The cache would return the file as an earlier mutant changed it.
+    fsModuleCache: false,
+    bail: 1,
+    reporters: 'dot',
+    testTimeout: 60_000,
+  },
 });
