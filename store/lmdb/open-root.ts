@@ -54,6 +54,27 @@ function guardCommits<V, K extends Key>(root: RootDatabase<V, K>): void {
   };
 }
 
+/** lmdb-js's native environment, which it does not declare. */
+interface Environment {
+  startWriting(address: number, report: (status: number) => void): void;
+}
+
+/** The status with which the writer asks for `transaction()` callbacks. It is also ENOENT. */
+const RUN_CALLBACKS = 2;
+/** The status with which the writer reports progress, and lmdb-js settles what has finished. */
+const SETTLE_WRITES = 1;
+
+/**
+ * The writer reports its own statuses and error numbers through one argument, so lmdb-js would never
+ * settle a commit that fails with ENOENT. The stores do not use `transaction()`.
+ */
+function settleEveryFailure(env: Environment): void {
+  const start = env.startWriting.bind(env);
+  const value: Environment['startWriting'] = (address, report) =>
+    start(address, (status) => report(status === RUN_CALLBACKS ? SETTLE_WRITES : status));
+  Object.defineProperty(env, 'startWriting', { value });
+}
+
 /** Loads lmdb on first use, so that no import of this package loads native code. */
 export async function openRoot<V, K extends Key>(
   options: RootDatabaseOptionsWithPath,
@@ -64,6 +85,7 @@ export async function openRoot<V, K extends Key>(
   const { withCloseOnExec } = await loadSystemCalls();
   // LMDB leaves that flag to its caller, and lmdb-js neither sets it nor exposes the descriptor.
   const root = withCloseOnExec(() => open<V, K>({ ...SETTINGS, ...options }));
+  settleEveryFailure(Reflect.get(root, 'env'));
   guardCommits(root);
   return root;
 }
