@@ -5,13 +5,13 @@ import { fileURLToPath } from 'node:url';
 
 /**
  * Maps a marker for each lazily loaded module to the only subpaths allowed to load it on import. Our
- * own modules are identified by the bundler's `#region` comments.
+ * own modules are identified by the bundler's comments.
  */
 const ON_DEMAND: Readonly<Record<string, readonly string[]>> = {
   'node_modules/pino/': ['quorate/observer'],
-  '#region addons/gossip/runner.ts': ['quorate/gossip'],
-  '#region addons/admin/requests/admin-server.ts': ['quorate/admin', 'quorate/cluster'],
-  '#region testing/sim/checker/': ['quorate/testing/sim'],
+  '// addons/gossip/runner.ts': ['quorate/gossip'],
+  '// addons/admin/requests/admin-server.ts': ['quorate/admin', 'quorate/cluster'],
+  '// testing/sim/checker/': ['quorate/testing/sim'],
 };
 
 /** Runs a program in a new process, and parses what it prints. */

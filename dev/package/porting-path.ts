@@ -120,20 +120,15 @@ async function enter(terminals: Terminals, line: string): Promise<string> {
  */
 export async function checkPortingPath(project: string): Promise<void> {
   const page = await readFile(join(project, PAGE), 'utf8');
-  const copying = sectionOf(page, 'Copying it');
-  const [copy, compile] = scriptsOf(copying);
-  const [compiledServer] = /SERVER=[^`]+/.exec(copying) ?? [];
-  assert.ok(copy && compile && compiledServer, `${PAGE} lacks a step in "Copying it"`);
-  const mustCompile = !Reflect.get(process.features, 'typescript');
+  const [copy] = scriptsOf(sectionOf(page, 'Copying it'));
+  assert.ok(copy, `${PAGE} lacks a step in "Copying it"`);
   const lines = scriptsOf(sectionOf(page, 'Running it'))
     .flatMap((script) => script.trim().split('\n'))
-    .map((line) => (mustCompile && line.startsWith('SERVER=') ? compiledServer : line))
     .flatMap(withAllAddresses);
 
   const terminals = new Terminals(project);
   try {
     await terminals.run(copy);
-    if (mustCompile) await terminals.run(compile);
     const outputs: string[] = [];
     for (const line of await remapPortsAndPaths(lines, project)) {
       outputs.push(await enter(terminals, line));
