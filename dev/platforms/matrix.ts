@@ -56,8 +56,9 @@ const JEST_SETTING = 'NODE_OPTIONS=--experimental-vm-modules';
 export const PLATFORMS: readonly Platform[] = [
   {
     name: 'Windows under Wine',
+    // The newest build available, because some mirrors lack recent ones for Windows.
     install: `${npm('--os=win32 --cpu=x64 --ignore-scripts')} &&
-      ${conda('--platform win-64 --no-deps nodejs=26')}`,
+      ${conda('--platform win-64 --no-deps nodejs')}`,
     build: 'wineboot --init && winecfg -v win10',
     start: 'wine tools/node.exe --import ./wine-lmdb.js main.js',
   },
