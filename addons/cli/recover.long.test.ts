@@ -279,7 +279,7 @@ describe('quorate recover', () => {
     const b = await startOne('b', tls);
     expect(await dryRun('a', ...flags)).toMatch(/^0: .*b at \S+ running without data/s);
     const output = await run('a', flags, 'c');
-    expect(output).not.toContain('new address');
+    expect(output).not.toContain('start this server at a new address');
     expect(output).toMatch(/^0: .*b at \S+ running without data.*#recovering-from-quorum-loss/s);
     const a = await startOne('a', tls);
     await b.replica.sync(GENEROUS_MS);

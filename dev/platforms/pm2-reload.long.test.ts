@@ -56,7 +56,7 @@ async function install(port: number) {
   onTestFinished(async () => void (await sh('pm2 kill')));
   const createCluster = async () => {
     await waitFor('a to ask for init', () => sh('pm2 logs a --nostream | grep "found no cluster"'));
-    await sh(findCodeBlock('docs/operations/deployment.md', 'sh', 'quorate init'));
+    await sh(findCodeBlock('docs/operations/deployment.md', 'sh', 'quorate init 127.0.0.1'));
   };
   return { sh, createCluster, logOfPm2: () => readFile(join(env.PM2_HOME, 'pm2.log'), 'utf8') };
 }
