@@ -35,7 +35,7 @@ console.log('survived');
 
 const program = await bundleProgram(PROGRAM);
 
-// Collecting an open FileHandle is a warning up to Node.js 24, and an uncaught exception in 26.
+// Collecting an open FileHandle is an uncaught exception.
 it('only leaks the files of stores, locks and snapshots that are never closed', async () => {
   const args = ['--expose-gc', program, await temporaryDirectory(onTestFinished)];
   const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });

@@ -98,7 +98,7 @@ describe.each(BOTH_WAYS)('from %s to %s', (from, to) => {
 
   if (isLong) {
     it('installs a 1 GiB snapshot with less than 150 MB of memory growth on each side', async () => {
-      // V8 may double its young generation at any point, which adds 55 MB on Node.js 24.
+      // V8 may double its young generation at any point, which can add 55 MB.
       vi.stubEnv('NODE_OPTIONS', '--max-semi-space-size=16');
       onTestFinished(() => void vi.unstubAllEnvs());
       const cluster = await startWithLaggingFollower(from, to);

@@ -4,7 +4,7 @@ import { asError } from '../../../raft/errors.ts';
 
 /** Prints a reply or an event. */
 export function print(line: object): void {
-  // Escape these as Go does, because Node 24's `readline` treats them as line breaks.
+  // Escape these as Go does, because Node's `readline` treats them as line breaks.
   const text = JSON.stringify(line).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
   process.stdout.write(`${text}\n`);
 }
