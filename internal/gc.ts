@@ -44,9 +44,9 @@ export let filler: readonly unknown[] = [];
  * Raft. Repeated calls are harmless.
  *
  * It helps most with a large heap, such as millions of live objects. With a small heap and hundreds
- * of writes in flight, it gave up to 1.6 times the throughput on Node.js 24, depending on the
- * machine, and cost each server up to about 200 MB. It gained less on Node.js 26. A node that needs
- * it under large commands logs a warning, and sets `needsGCTuning` in its status.
+ * of writes in flight, it gives up to 1.3 times the throughput, and costs each server up to about
+ * 200 MB. A node that needs it under large commands logs a warning, and sets `needsGCTuning` in its
+ * status.
  *
  * V8 collects the entire heap when new objects and buffers have used up the old generation's
  * headroom, which can be as little as 14 MB. That limits throughput under heavy load, and with a
