@@ -6,8 +6,8 @@ import type {
   Server,
   Timeout,
 } from '../../index.ts';
-import type { JoinOptions } from './join.ts';
 import type { Seeds } from './local-server.ts';
+import type { JoinOptions } from './membership/join.ts';
 
 /** Options for {@link serveCluster}. */
 export interface ClusterOptions<Meta> {

@@ -29,7 +29,7 @@ import { serveAdmin } from '../admin/index.ts';
 import { RequestClient } from '../admin/protocol/request-client.ts';
 import { dialerOver } from '../admin/requests/admin-client.ts';
 import { encodeBody } from '../admin/requests/bodies.ts';
-import { encodeBatch } from './batch-format.ts';
+import { encodeBatch } from './forwarding/batch-format.ts';
 import { serveCluster } from './index.ts';
 import { APPLY, HELLO, IDENTIFY, READ_INDEX } from './requests.ts';
 

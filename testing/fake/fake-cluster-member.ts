@@ -1,8 +1,8 @@
 import type { ClusterMember, ClusterOptions } from '../../addons/cluster/cluster-member.ts';
+import { copyFailure, copyResponse } from '../../addons/cluster/forwarding/responses.ts';
+import { whileLeader } from '../../addons/cluster/forwarding/while-leader.ts';
+import { Write } from '../../addons/cluster/forwarding/write.ts';
 import { decodeMeta, encodeMeta } from '../../addons/cluster/meta.ts';
-import { copyFailure, copyResponse } from '../../addons/cluster/responses.ts';
-import { whileLeader } from '../../addons/cluster/while-leader.ts';
-import { Write } from '../../addons/cluster/write.ts';
 import { readTimeout } from '../../addons/forwarding/call-timeout.ts';
 import { assertJob } from '../../addons/forwarding/job.ts';
 import { abortedBy } from '../../internal/abort.ts';

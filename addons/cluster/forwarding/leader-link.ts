@@ -1,0 +1,196 @@
+import type { LeaderInfo, ServerAddress } from '../../../index.ts';
+import { onAbort } from '../../../internal/abort.ts';
+import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
+import { MAX_TIMER_DELAY_MS } from '../../../internal/time/clock.ts';
+import { asError } from '../../../raft/internal.ts';
+import { RequestClient } from '../../admin/protocol/request-client.ts';
+import { DialError } from '../../admin/requests/admin-client.ts';
+import { decodeBody, encodeBody } from '../../admin/requests/bodies.ts';
+import type { AdminRequest } from '../../admin/requests/request.ts';
+import { withLivenessCheck } from '../../forwarding/leader.ts';
+import { detectingUnsupported, isUnknownRequest, UnsupportedServerError } from '../call-once.ts';
+import { addresseeOf, dialAddress, type LocalServer } from '../local-server.ts';
+import { type Addressee, APPLY, HELLO, META, READ_INDEX, REQUEST_TIMEOUT_MS } from '../requests.ts';
+import {
+  type CommandResult,
+  decodeResults,
+  encodeBatch,
+  MAX_BATCH_COMMANDS,
+} from './batch-format.ts';
+
+/** How long calls fail without asking again. A Go server logs an error for every greeting. */
+const UNSUPPORTED_MS = 1000;
+
+/** The connection to the leader of one term. */
+export class LeaderLink {
+  readonly leader: LeaderInfo;
+  /** Resolves once the leader has shown that it accepts forwarded calls. */
+  readonly greeted: Promise<void>;
+  /** The leader's limit; `null` until {@link greeted} resolves. */
+  maxCommandSize: number | null = null;
+  readonly #local: LocalServer;
+  readonly #term: number;
+  readonly #clusterID: string;
+  readonly #address: ServerAddress;
+  readonly #addressee: Uint8Array;
+  readonly #client: RequestClient;
+  readonly #retired = new AbortController();
+  readonly #closed: Deferred<void> = newDeferred();
+  #unsupportedUntilMs: number | null = null;
+  #meta: Promise<Uint8Array | null> | null = null;
+  /** True once this leader has answered a greeting in this term, over any link. */
+  #isSupported: boolean;
+  #batches = 0;
+  #idle: Deferred<void> | null = null;
+
+  /** @param previous the link before this one, if any */
+  constructor(local: LocalServer, leader: LeaderInfo, previous: LeaderLink | null) {
+    const { raft, dialer, clock } = local;
+    this.leader = leader;
+    this.#local = local;
+    this.#term = raft.currentTerm();
+    this.#clusterID = raft.clusterID();
+    this.#address = dialAddress(local, leader);
+    this.#addressee = encodeBody(addresseeOf(local, leader));
+    this.#client = new RequestClient({
+      layer: {
+        dial: (...target) =>
+          dialer
+            .requests(...target)
+            .catch((error) => Promise.reject(new DialError(asError(error)))),
+      },
+      clock,
+      multipart: { kind: APPLY.kind, maxParts: MAX_BATCH_COMMANDS },
+      noResponseHint: 'The leader may have stopped',
+    });
+    this.#isSupported = previous ? previous.#isSupported && previous.#isFor(leader) : false;
+    this.greeted = this.#greet();
+    this.greeted.catch(() => {});
+  }
+
+  /** Resolves when the link is retired, and its last write has finished. */
+  get closed(): Promise<void> {
+    return this.#closed.promise;
+  }
+
+  /** The number of batches that await a response. */
+  get batches(): number {
+    return this.#batches;
+  }
+
+  /** True if new calls for this leader may use the link. */
+  serves(leader: LeaderInfo): boolean {
+    const { clock } = this.#local;
+    if (this.#retired.signal.aborted) return false;
+    if (this.#unsupportedUntilMs !== null && clock.monotonicMs() >= this.#unsupportedUntilMs) {
+      return false;
+    }
+    return this.#isFor(leader);
+  }
+
+  #isFor({ id, address }: LeaderInfo): boolean {
+    const { raft } = this.#local;
+    const isSame = id === this.leader.id && address === this.leader.address;
+    return isSame && raft.currentTerm() === this.#term && raft.clusterID() === this.#clusterID;
+  }
+
+  /** Sends commands. Call it only after the greeting, and only within the leader's size limit. */
+  async apply(commands: readonly (Uint8Array | null)[]): Promise<CommandResult[]> {
+    const body = encodeBatch(this.#addressee, commands);
+    this.#batches += 1;
+    if (this.#batches === 1) this.#checkLivenessUntilIdle();
+    try {
+      // Commands may take as long as their callers allow, while the leader answers the pings.
+      const parts = await this.#client.call(this.#address, APPLY.kind, body, MAX_TIMER_DELAY_MS);
+      return decodeResults(parts, commands.length);
+    } catch (error) {
+      this.retire(asError(error));
+      throw error;
+    } finally {
+      this.#batches -= 1;
+      if (this.#batches === 0) this.#idle?.resolve();
+      this.#closeIfDone();
+    }
+  }
+
+  /** Asks for a read index. */
+  async readIndex(): Promise<number> {
+    await this.greeted;
+    return await this.#untilRetired(this.#call(READ_INDEX));
+  }
+
+  /** Asks once for the leader's `meta`. Resolves with `null` if it does not know the request. */
+  meta(): Promise<Uint8Array | null> {
+    this.#meta ??= this.greeted
+      .then(() => this.#untilRetired(this.#call(META)))
+      .catch((error: unknown) => {
+        if (error instanceof UnsupportedServerError || isUnknownRequest(error)) return null;
+        this.#meta = null;
+        throw error;
+      });
+    return this.#meta;
+  }
+
+  /**
+   * Fails the pending reads, so that they can try the next leader. Writes cannot: they keep waiting
+   * for this one.
+   */
+  retire(reason: Error): void {
+    this.#retired.abort(reason);
+    this.#closeIfDone();
+  }
+
+  /** Closes the connection, even if that leaves writes in doubt. */
+  async close(reason: Error): Promise<void> {
+    this.#retired.abort(reason);
+    await this.#client.close();
+    this.#closed.resolve();
+  }
+
+  async #greet(): Promise<void> {
+    const { signal } = this.#retired;
+    const hello = () => this.#call(HELLO);
+    try {
+      this.maxCommandSize = await this.#untilRetired(
+        this.#isSupported
+          ? hello()
+          : detectingUnsupported(this.#local, this.#address, signal, hello),
+      );
+      this.#isSupported = true;
+    } catch (error) {
+      if (error instanceof UnsupportedServerError) {
+        this.#unsupportedUntilMs = this.#local.clock.monotonicMs() + UNSUPPORTED_MS;
+      } else this.retire(asError(error));
+      throw error;
+    }
+  }
+
+  async #call<T>({ kind, name, readResult }: AdminRequest<Addressee, T>): Promise<T> {
+    const body = await this.#client.call(this.#address, kind, this.#addressee, REQUEST_TIMEOUT_MS);
+    return decodeBody(name, body, readResult);
+  }
+
+  #untilRetired<T>(request: Promise<T>): Promise<T> {
+    const { signal } = this.#retired;
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) reject(signal.reason);
+      const stopListening = onAbort(signal, () => reject(signal.reason));
+      void request.then(resolve, reject).then(stopListening);
+    });
+  }
+
+  #checkLivenessUntilIdle(): void {
+    const idle = newDeferred<void>();
+    this.#idle = idle;
+    void withLivenessCheck(
+      this.#local.clock,
+      () => this.#call(HELLO),
+      () => idle.promise,
+    );
+  }
+
+  #closeIfDone(): void {
+    const { aborted, reason } = this.#retired.signal;
+    if (aborted && this.#batches === 0) void this.close(reason);
+  }
+}

@@ -1,0 +1,104 @@
+/** Carries a command's response or failure to the caller, the same whether or not it leads. */
+
+import { wellFormed } from '../../../internal/bytes.ts';
+import { COMMAND_LIMITS, msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
+import { readValue } from '../../../internal/codec/read-value.ts';
+import { writeValue } from '../../../internal/codec/write-value.ts';
+import { receivedError } from '../../../internal/raft-error.ts';
+import { isError } from '../../../internal/type-guards.ts';
+import { assertString } from '../../../internal/validators.ts';
+import { codeOf, wrapError } from '../../../raft/internal.ts';
+import { MAX_RESPONSE_BYTES, truncateErrorText } from '../../admin/protocol/frames.ts';
+import { oncePerCause } from './write.ts';
+
+/** A larger frame would close the connection, and leave the other writes on it in doubt. */
+export const MAX_ENCODED_BYTES = MAX_RESPONSE_BYTES - 4096;
+/** A string of this length is certainly within the size limit. */
+const SHORT_TEXT_LENGTH = 1024;
+/** Tags carry the strings that plain MessagePack cannot. */
+const TAGGED = { ...COMMAND_LIMITS, hasTags: true };
+
+/** Returns `[value]`, or the `[name, message, code]` of an error. */
+function toArray(response: unknown): unknown[] {
+  if (!isError(response)) return [response];
+  const code: unknown = Reflect.get(response, 'code');
+  const isPlain = typeof code === 'string' || typeof code === 'number';
+  return [String(response.name), wellFormed(String(response.message)), isPlain ? code : null];
+}
+
+function toError([name, message, code]: readonly unknown[]): Error {
+  const error = Object.assign(new Error(String(message)), { name: String(name) });
+  return code === null ? error : Object.assign(error, { code });
+}
+
+function encode(fields: unknown[]): Uint8Array {
+  try {
+    return msgpackCodec.encode(fields);
+  } catch {
+    // Only as a last resort, because older releases cannot read tags, which every `Buffer` gets.
+    return writeValue(fields, TAGGED).slice();
+  }
+}
+
+/**
+ * Returns `null` for `undefined`. Throws `ERR_NOT_CLONEABLE`.
+ *
+ * @param roomBytes how much more the leader may hold. A short response always fits
+ */
+export function encodeResponse(
+  response: unknown,
+  roomBytes = MAX_ENCODED_BYTES,
+): Uint8Array | null {
+  if (response === undefined) return null;
+  try {
+    const bytes = encode(toArray(response));
+    if (bytes.length > MAX_ENCODED_BYTES) {
+      throw new Error(`expected at most ${MAX_ENCODED_BYTES} bytes, got ${bytes.length}`);
+    }
+    if (bytes.length <= Math.max(roomBytes, SHORT_TEXT_LENGTH)) return bytes;
+    throw new Error('the leader holds too many large responses');
+  } catch (error) {
+    const failure = 'the command was applied, but its response cannot be sent';
+    throw wrapError('ERR_NOT_CLONEABLE', failure, error);
+  }
+}
+
+/** Reverses {@link encodeResponse}. Throws `ERR_NOT_CLONEABLE`. */
+export function decodeResponse(bytes: Uint8Array | null): unknown {
+  if (bytes === null) return undefined;
+  try {
+    const fields = readValue(bytes, TAGGED);
+    if (!Array.isArray(fields)) throw new Error('expected an array');
+    return fields.length === 1 ? fields[0] : toError(fields);
+  } catch (error) {
+    const failure = 'the command was applied, but its response cannot be read';
+    throw wrapError('ERR_NOT_CLONEABLE', failure, error);
+  }
+}
+
+/** Returns what a follower would receive. Throws `ERR_NOT_CLONEABLE`. */
+export function copyResponse(response: unknown): unknown {
+  const isUnchanged =
+    response === null ||
+    typeof response === 'boolean' ||
+    (Number.isSafeInteger(response) && !Object.is(response, -0)) ||
+    (typeof response === 'string' && response.length <= SHORT_TEXT_LENGTH);
+  return isUnchanged ? response : decodeResponse(encodeResponse(response));
+}
+
+/** Returns a failure's code and message, and then the name, message and code of any `cause`. */
+export function encodeFailure(error: Error): unknown[] {
+  const cause = isError(error.cause) ? toArray(error.cause) : [];
+  return [codeOf(error) || 'ERR_REMOTE', error.message, ...cause].map((field) =>
+    typeof field === 'string' ? truncateErrorText(field) : field,
+  );
+}
+
+/** Reverses {@link encodeFailure}. */
+export function decodeFailure([code, message, ...cause]: readonly unknown[]): Error {
+  const error = receivedError(assertString('code', code), assertString('message', message));
+  return cause.length === 0 ? error : Object.assign(error, { cause: toError(cause) });
+}
+
+/** Returns the failure that a follower would receive. */
+export const copyFailure = oncePerCause((error) => decodeFailure(encodeFailure(error)));

@@ -1,0 +1,266 @@
+import { expect, it } from 'vitest';
+import {
+  type RunningServer,
+  SimulatedCluster,
+} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { RaftState } from '../../../index.ts';
+
+const leave = (sim: SimulatedCluster, server: RunningServer, timeout?: number) =>
+  sim.call(server, () => server.cluster.leave(timeout));
+
+/** Makes a slow server receive the log a few entries at a time. */
+const ONE_BY_ONE = { maxAppendEntries: 1, trailingLogs: 1000 };
+
+const writeMany = (sim: SimulatedCluster, server: RunningServer, length: number) =>
+  sim.call(server, () => Promise.all(Array.from({ length }, () => server.apply('x'))));
+
+async function five(seed?: number) {
+  const sim = new SimulatedCluster(seed);
+  const { a, b, c } = await sim.three();
+  const [d, e] = [await sim.joined('d', a), await sim.joined('e', a)];
+  await sim.run(100);
+  return { sim, a, b, c, d, e };
+}
+
+async function expectRemoved(sim: SimulatedCluster, server: RunningServer): Promise<void> {
+  const { cluster } = server;
+  const calls = () => [server.apply('x'), cluster.readIndex(), cluster.leader(), cluster.members()];
+  const startMs = sim.world.scheduler.nowMs;
+  const errors = await sim.call(server, () => Promise.all(calls().map((call) => call.error())));
+  const removed = { code: 'ERR_REMOVED' };
+  expect(errors).toMatchObject([
+    { code: 'ERR_NOT_APPLIED', cause: removed },
+    removed,
+    removed,
+    removed,
+  ]);
+  await leave(sim, server);
+  expect(sim.world.scheduler.nowMs - startMs).toBeLessThan(50);
+}
+
+it.each(['a', 'b'] as const)('removes %s, which keeps running and fails its calls', async (id) => {
+  const sim = new SimulatedCluster();
+  const { c, ...servers } = await sim.three();
+  const server = servers[id];
+  await sim.call(server, () => server.cluster.readIndex());
+  await leave(sim, server);
+  await expectRemoved(sim, server);
+  await sim.run(3000);
+  expect([c.members, server.hasStopped]).toEqual([[id === 'a' ? 'b' : 'a', 'c'], false]);
+  await expectRemoved(sim, server);
+});
+
+it('removes a non-voter, and one of two voters, but not the last', async () => {
+  const sim = new SimulatedCluster();
+  const a = await sim.found('a');
+  const [b, c] = [await sim.joined('b', a), await sim.start('c')];
+  await sim.call(c, () => c.cluster.join([a.address], { nonvoter: true }));
+  await leave(sim, a);
+  await expect(leave(sim, b)).rejects.toThrow('it is the last voter');
+  await leave(sim, c);
+  expect(b.members).toEqual(['b']);
+});
+
+it.each(['a', 'b'] as const)('refuses to cost the quorum by removing %s', async (id) => {
+  const sim = new SimulatedCluster();
+  const { c, ...servers } = await sim.three();
+  c.host.crash('kill');
+  await expect(leave(sim, servers[id])).rejects.toMatchObject({ code: 'ERR_NO_QUORUM' });
+  expect(await sim.call(servers[id], () => servers[id].apply('x'))).toBe(1);
+  expect(servers.a.members).toEqual(['a', 'b', 'c']);
+});
+
+it('keeps the leadership if a voter that the others need has long been down', async () => {
+  const sim = new SimulatedCluster();
+  const { a, c } = await sim.three();
+  c.host.crash('kill');
+  await sim.run(1000);
+  const term = a.raft.currentTerm();
+  await expect(leave(sim, a)).rejects.toThrow('Start or remove c first');
+  expect(a.raft.currentTerm()).toBe(term);
+});
+
+it.each([1, 2, 3, 4])(
+  'lets two servers leave at once, leaving no write in doubt (seed %i)',
+  async (seed) => {
+    const { sim, a, b, c, d, e } = await five(seed);
+    // b succeeds a, and has the last entries before a majority does.
+    for (const { address } of [c, d, e]) sim.world.network.slowDown(a.address, address, 10);
+    const outcomes = new Set<string>();
+    let isWriting = true;
+    for (const server of [a, b, c]) {
+      await sim.begin(server, async () => {
+        while (isWriting) {
+          const write = server.apply('x');
+          await write.error();
+          outcomes.add(write.outcome());
+          await server.process.sleep(1);
+        }
+      });
+    }
+    await sim.run(50);
+    const { result: first } = await sim.begin(a, () => a.cluster.leave());
+    await leave(sim, b);
+    await sim.settle(first);
+    isWriting = false;
+    await sim.run(200);
+    expect([c.members, outcomes.has('unknown')]).toEqual([['c', 'd', 'e'], false]);
+  },
+);
+
+it('keeps one voter if all leave at once', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b, c } = await sim.three();
+  const calls = [];
+  for (const server of [a, b, c]) {
+    calls.push((await sim.begin(server, () => server.cluster.leave().error())).result);
+  }
+  const errors = await sim.settle(Promise.all(calls));
+  expect(errors.filter(Boolean)).toMatchObject([{ code: 'ERR_NO_QUORUM' }]);
+});
+
+it('confirms its removal if the response, the entry and the leader are lost', async () => {
+  const { sim, a, b, c } = await five();
+  const { result } = await sim.begin(b, () => b.cluster.leave());
+  const index = a.raft.lastIndex();
+  await sim.until(() => a.raft.lastIndex() > index || !a.members.includes('b'));
+  sim.cut([a], [b]);
+  await sim.until(() => c.raft.commitIndex() > index);
+  a.host.crash('kill');
+  await sim.settle(result);
+  expect(b.raft.commitIndex()).toBe(index);
+  await expectRemoved(sim, b);
+});
+
+it('does not resolve while its removal is not committed', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b, c } = await sim.three();
+  const { result } = await sim.begin(b, () => b.cluster.leave(20_000));
+  await sim.until(() => !a.members.includes('b'));
+  c.process.pause();
+  await expect(sim.settle(result)).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  expect(b.members).toEqual(['a', 'c']);
+  c.process.resume();
+  await leave(sim, b);
+});
+
+it('learns of its removal again after a restart', async () => {
+  const sim = new SimulatedCluster();
+  const { b, seeds } = await sim.three();
+  await leave(sim, b);
+  const joining = await sim.restart(b);
+  await expect(sim.call(joining, () => joining.cluster.join(seeds))).rejects.toThrow('was removed');
+  await expectRemoved(sim, joining);
+  const leaving = await sim.restart(joining);
+  await leave(sim, leaving);
+  await expectRemoved(sim, leaving);
+});
+
+it('fails the calls of a server that an operator removed, until it is added again', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three();
+  await sim.call(b, () => b.cluster.readIndex());
+  await sim.call(a, () => a.raft.removeServer('b'));
+  await sim.until(() => b.raft.commitIndex() === b.raft.lastIndex() && !b.members.includes('b'));
+  await expectRemoved(sim, b);
+  for (const position of [1, 2]) {
+    await sim.call(a, () => a.raft.addVoter('b', b.address));
+    await sim.run(100);
+    expect(await sim.call(b, () => b.apply('x'))).toBe(position);
+    await leave(sim, b);
+    expect(a.members).toEqual(['a', 'c']);
+  }
+});
+
+it('fails a read whose entries will never arrive', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three();
+  await sim.call(b, () => b.cluster.readIndex());
+  const index = a.raft.lastIndex() + 100;
+  a.raft.readIndex = () => Promise.resolve(index) as never;
+  const { result } = await sim.begin(b, () => b.cluster.readIndex(0).error());
+  await sim.run(100);
+  await leave(sim, b);
+  expect(await sim.settle(result)).toMatchObject({ code: 'ERR_REMOVED' });
+});
+
+it('does not fail the calls of a reset server that replays its own removal', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three({ config: { maxAppendEntries: 1 } });
+  await leave(sim, b);
+  b.host.crash('kill');
+  await writeMany(sim, a, 300);
+  const reset = await sim.start('reset', { id: 'b' });
+  reset.host.disk.speed = { minSyncMs: 50, maxSyncMs: 50 };
+  await sim.begin(reset, () => reset.cluster.join([a.address]));
+  await sim.until(() => reset.raft.access.wasRemoved('b'));
+  const { result } = await sim.begin(reset, () => reset.apply('x'));
+  expect(reset.members).toEqual(['a', 'c']);
+  expect(await sim.settle(result)).toBe(301);
+});
+
+it('does not take a reset server for removed if it loses the leader during its replay', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b, c } = await sim.three({ config: ONE_BY_ONE });
+  const stale = await sim.joined('stale', a);
+  await leave(sim, b);
+  b.host.crash('kill');
+  await sim.run(100);
+  sim.cut([stale], [a, c]);
+  await writeMany(sim, a, 300);
+  const reset = await sim.start('reset', { id: 'b' });
+  reset.host.disk.speed = { minSyncMs: 50, maxSyncMs: 50 };
+  await sim.call(reset, () => reset.cluster.join([a.address], { nonvoter: true }));
+  await sim.until(() => reset.raft.access.wasRemoved('b'));
+  sim.cut([reset], [a, c]);
+  await sim.until(() => reset.raft.leader() === '');
+  expect([reset.members, a.members]).toEqual([
+    ['a', 'c', 'stale'],
+    ['a', 'b*', 'c', 'stale'],
+  ]);
+  await expect(leave(sim, reset, 1000)).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+});
+
+it('remembers that it has left when it receives an earlier configuration', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three({ config: ONE_BY_ONE });
+  await sim.joined('d', a);
+  b.host.disk.speed = { minSyncMs: 50, maxSyncMs: 50 };
+  await writeMany(sim, a, 150);
+  await sim.call(a, () => a.raft.demoteVoter('d'));
+  await writeMany(sim, a, 150);
+  await leave(sim, b);
+  expect(b.members).toEqual(['a', 'b', 'c', 'd']);
+  await sim.until(() => b.members.includes('d*'));
+  expect(b.members).toContain('b');
+  await expectRemoved(sim, b);
+});
+
+it('never lets a copy remove the original', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three();
+  await expect(leave(sim, await sim.copy(b, 'copy'), 3000)).rejects.toThrow('did not leave');
+  expect(a.members).toEqual(['a', 'b', 'c']);
+});
+
+it('hands over to a server with an admin API, and cannot leave under a Go leader', async () => {
+  const sim = new SimulatedCluster();
+  const a = await sim.found('a');
+  const go = await sim.start('go', { serves: 'nothing' });
+  const [old, d] = [await sim.start('old', { serves: 'admin' }), await sim.start('d')];
+  for (const { id, address } of [go, old]) await sim.call(a, () => a.raft.addVoter(id, address));
+  await sim.call(d, () => d.cluster.join([a.address], { nonvoter: true }));
+  await leave(sim, a);
+  expect([old.raft.state(), old.members]).toEqual([RaftState.Leader, ['d*', 'go', 'old']]);
+  await sim.call(old, () => old.raft.leadershipTransfer());
+  await sim.run(100);
+  await expect(leave(sim, d)).rejects.toMatchObject({ code: 'ERR_UNSUPPORTED_PROTOCOL' });
+});
+
+it('has left if it shut down because it was removed as the leader', async () => {
+  const sim = new SimulatedCluster();
+  const { a } = await sim.three();
+  await sim.call(a, () => a.raft.removeServer('a'));
+  await sim.until(() => a.hasStopped);
+  await expect(leave(sim, a)).resolves.toBeUndefined();
+});
