@@ -11,12 +11,13 @@ import { newWorkerFSM } from './worker-fsm.ts';
 /** `persist` awaits its header, and writes once more when the test broadcasts a message. */
 const MODULE = `data:text/javascript,${encodeURIComponent(`
   import { BroadcastChannel, isMainThread } from 'node:worker_threads';
-  export default ({ name, failsInThread, isUnhandled }) => ({
+  export default ({ name, failsInThread, isUnhandled, closes }) => ({
     apply() {},
     snapshot: () => ({
       async persist(sink) {
         if (failsInThread && !isMainThread) throw new Error('cannot build');
         await sink.write(Uint8Array.of(1));
+        if (closes) return sink.close();
         const channel = new BroadcastChannel(name);
         channel.onmessage = () => {
           const written = sink.write(Uint8Array.of(2));
@@ -37,7 +38,7 @@ describe.each<[string, (name: string) => Promise<FSM>, number]>([
   ['a build', (name) => withSnapshotWorker(MODULE, { name }, UNVERIFIED), 2 ** 20],
   ['a fallback', (name) => withSnapshotWorker(MODULE, { name, failsInThread: true }), 1],
 ])('a late write in %s', (_, create, commandBytes) => {
-  it('withdraws the stored snapshot, and shows in the status', async () => {
+  it('withdraws the stored snapshot, shows in the status, and restarts from the log', async () => {
     const directory = await temporaryDirectory(onTestFinished);
     const snaps = await newFileSnapshotStore(directory, 2, { write() {} });
     const config = { trailingLogs: 0, diskTimeout: 60_000 };
@@ -55,10 +56,20 @@ describe.each<[string, (name: string) => Promise<FSM>, number]>([
     await raft.shutdown();
 
     const restarted = await create(directory);
-    await expect(startSoleVoter(restarted, { store, snaps })).rejects.toMatchObject({
-      code: 'ERR_STATE_CORRUPT',
-    });
+    expect(store.firstIndex()).toBe(1);
+    await startSoleVoter(restarted, { store, snaps });
   });
+});
+
+it.each([
+  ['newWorkerFSM', () => newWorkerFSM(MODULE, { closes: true })],
+  ['withSnapshotWorker', () => withSnapshotWorker(MODULE, { closes: true })],
+])('compacts behind the first snapshot of %s if persist() closes its sink', async (_, create) => {
+  const config = { trailingLogs: 0, diskTimeout: 60_000 };
+  const { raft, store } = await startSoleVoter(await create(), { config });
+  await raft.apply(new Uint8Array(1));
+  await raft.snapshot();
+  expect(store.firstIndex()).toBe(0);
 });
 
 it('withdraws every partial build, although the first late write is an unhandled rejection', async () => {

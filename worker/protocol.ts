@@ -24,10 +24,16 @@ interface RestoreFailure {
   readonly restoreError: Error;
 }
 
+interface BuildResult {
+  readonly file: FileSummary;
+  /** See `LateCalls.hasLeftSinkOpen`. */
+  readonly hasLeftSinkOpen: boolean;
+}
+
 /** The functions that `thread-main.ts` exports to piscina. */
 export interface ThreadTasks {
   load(module: FSMModule): Promise<void>;
-  build(task: BuildTask): Promise<FileSummary | OutputFailure | RestoreFailure>;
+  build(task: BuildTask): Promise<BuildResult | OutputFailure | RestoreFailure>;
   compare(snapshots: readonly [OwnedChunks, OwnedChunks]): Promise<boolean>;
   releaseMemory(input: null): Promise<void>;
   /** One function serves all requests, because piscina can reorder the first calls of different ones. */

@@ -112,7 +112,8 @@ export const build: ThreadTasks['build'] = async (task) => {
       onLateWrite: lateWriteHandler(lateWriteSender(task.lateWritePort)),
       lateCalls,
     });
-    return await storeOperation(() => sink.finish());
+    const file = await storeOperation(() => sink.finish());
+    return { file, hasLeftSinkOpen: lateCalls.hasLeftSinkOpen };
   } catch (thrown) {
     // An FSM that rejects the empty initial state may still restore every stored snapshot.
     if (task.base !== null && hasCode(thrown, 'ERR_FSM_RESTORE'))

@@ -128,13 +128,13 @@ class ForwardingFSM implements BatchingFSM {
       persist: async (sink) => {
         const sinkID = sink.id();
         const lateWritePort = this.#connection.lateWrites.open(lateWriteReporters.get(sink));
-        await this.#sendWithStreams(
+        const [hasLeftSinkOpen] = await this.#sendWithStreams(
           { sink },
           (port) => ({ kind: 'persist', snapshotID, sinkID, port, lateWritePort }),
           [lateWritePort],
         );
-        // The thread has already waited for late writes.
-        await sink.close();
+        // The node treats the sink as the FSM in the thread has left it.
+        if (!hasLeftSinkOpen) await sink.close();
       },
       release: async () => void (await this.#connection.send({ kind: 'release', snapshotID })),
     };
@@ -167,20 +167,20 @@ class ForwardingFSM implements BatchingFSM {
     return responses.map(decodeResponse);
   }
 
-  #sendSnapshot(kind: 'restore' | 'checkRestore', reader: RestoreReader): Promise<void> {
+  async #sendSnapshot(kind: 'restore' | 'checkRestore', reader: RestoreReader): Promise<void> {
     const { meta } = reader;
     const sizeBytes = StateReader.delegate(reader);
-    return this.#sendWithStreams({ reader }, (port) => ({ kind, meta, sizeBytes, port }));
+    await this.#sendWithStreams({ reader }, (port) => ({ kind, meta, sizeBytes, port }));
   }
 
   async #sendWithStreams(
     streams: Streams,
     newRequest: (port: MessagePort) => HostRequest,
     otherPorts: readonly MessagePort[] = [],
-  ): Promise<void> {
+  ): Promise<readonly unknown[]> {
     const server = new StreamServer(streams);
     try {
-      await this.#connection.send(newRequest(server.threadPort), [
+      return await this.#connection.send(newRequest(server.threadPort), [
         server.threadPort,
         ...otherPorts,
       ]);

@@ -15,7 +15,7 @@ const MODULE = `data:text/javascript,${encodeURIComponent(`
     },
     snapshot() {
       const state = Uint8Array.of(this.sum);
-      return { persist: (sink) => sink.write(state), release() {} };
+      return { persist: (sink) => sink.write(state).then(() => sink.close()), release() {} };
     },
     async restore(reader) {
       for await (const [sum] of reader) this.sum = sum;

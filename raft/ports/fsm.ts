@@ -127,9 +127,11 @@ export interface FSMSnapshot {
    * A write after this method has returned fails the snapshot if it is not yet stored, and every
    * later one, unless it is empty. `NodeStatus.snapshotFailure` reports it, and the file store stops
    * using a snapshot that it has already stored. To catch such a write, the node waits one second if
-   * the method leaves the sink open and has written nothing, or has not awaited a write. It also
-   * holds back the first periodic snapshot of a run if the sink is left open or is in a worker
-   * thread, for a third of `Config.snapshotInterval` and at most one second.
+   * the method leaves the sink open and has written nothing, or has not awaited a write.
+   *
+   * If the sink is left open, the node keeps the log behind the first snapshot of a run. For one
+   * second after that `persist`, or a third of `Config.snapshotInterval` if that is less, it stores
+   * no snapshot, except the first one if that was requested. Closing the sink avoids all this.
    *
    * A returned promise is awaited, and any value but an error is ignored, so
    * `persist: (sink) => sink.write(bytes)` is enough. Go: `FSMSnapshot.Persist`.

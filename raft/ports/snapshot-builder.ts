@@ -28,6 +28,8 @@ export interface SnapshotBuild {
   readonly onProgress: () => void;
   /** Tells the node that `persist` wrote after it had returned. The build may have ended long ago. */
   readonly onLateWrite: () => void;
+  /** Tells the node that `persist` returned without closing its sink, so it may still write. */
+  readonly onSinkLeftOpen: () => void;
 }
 
 /** Limits that determine when the node verifies a build by comparing it with the live FSM. */

@@ -10,7 +10,7 @@ import { newInmemTransport } from '../../transport/index.ts';
 import { newFileSnapshotStore } from '../index.ts';
 
 /** A sole voter whose `persist` awaits its header, and leaves the rest to `writeRest`. */
-async function setUp(trailingLogs: number) {
+async function setUp() {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-late-write-'));
   onTestFinished(() => rm(directory, { recursive: true }));
   const store = newInmemStore();
@@ -30,7 +30,7 @@ async function setUp(trailingLogs: number) {
     },
   };
   const timing = { heartbeatTimeout: 5, electionTimeout: 5, leaderLeaseTimeout: 5 };
-  const config = { ...defaultConfig(), ...timing, diskTimeout: 60_000, trailingLogs };
+  const config = { ...defaultConfig(), ...timing, diskTimeout: 60_000, trailingLogs: 0 };
   async function start() {
     rows = [];
     const snaps = await newFileSnapshotStore(directory, 2);
@@ -51,16 +51,17 @@ async function setUp(trailingLogs: number) {
     .poll(async () => (await readdir(join(directory, 'snapshots', id))).sort())
     .toEqual(['meta.json.partial', 'state.bin']);
   await raft.shutdown();
-  return { start, rows: () => rows };
+  return { start, store, rows: () => rows };
 }
 
 it('replays the log instead of a stored snapshot that got a late write', async () => {
-  const { start, rows } = await setUp(defaultConfig().trailingLogs);
+  const { start, rows } = await setUp();
   await start();
   expect(rows()).toEqual(['x', 'y', 'z']);
 });
 
 it('refuses to start from such a snapshot if the log is gone', async () => {
-  const { start } = await setUp(0);
+  const { start, store } = await setUp();
+  await store.deleteRange(1, 3);
   await expect(start()).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
 });

@@ -4,7 +4,7 @@ import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
-import { newRaft } from '../../index.ts';
+import { newRaft, type SnapshotSink } from '../../index.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { bootstrapCluster } from '../../raft/bootstrap.ts';
 import { type Config, defaultConfig } from '../../raft/config.ts';
@@ -79,7 +79,7 @@ it('reclaims log space after the node takes a snapshot', async () => {
   await bootstrapCluster(config, store, store, snapshots, transport, voters('a'));
   const fsm = {
     apply: () => null,
-    snapshot: () => ({ persist: async () => {}, release() {} }),
+    snapshot: () => ({ persist: (sink: SnapshotSink) => sink.close(), release() {} }),
     restore: async () => {},
   };
   const raft = await newRaft(config, fsm, store, store, snapshots, transport);

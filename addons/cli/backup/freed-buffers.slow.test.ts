@@ -73,6 +73,7 @@ class KeepingFSM implements FSM {
           await sink.write(length);
           await sink.write(data);
         }
+        await sink.close();
       },
       release() {},
     };

@@ -57,6 +57,7 @@ export class Counter implements FSM {
     return {
       persist: async (sink) => {
         for (let i = 0; i < this.#count; i += 1) await sink.write(this.#chunk);
+        await sink.close();
       },
       release() {},
     };

@@ -26,6 +26,7 @@ export default function newJSONCustomers(): FSM {
       return {
         async persist(sink) {
           await sink.write(bytes);
+          await sink.close();
         },
         release() {},
       };

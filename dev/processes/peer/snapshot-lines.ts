@@ -43,6 +43,7 @@ export async function persistLines(
   }
   await sink.write(Buffer.from(text));
   for (let at = 0; at < bulk;) at += await sink.write(bulkAt(at, bulk - at));
+  await sink.close();
 }
 
 function snapshotError(what: string): Error {

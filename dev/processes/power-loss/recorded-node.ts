@@ -41,6 +41,7 @@ const fsm: FSM = {
   snapshot: () => ({
     persist: async (sink) => {
       for (let at = 0; at < 5; at += 1) await sink.write(new Uint8Array(4000).fill(at));
+      await sink.close();
     },
     release: () => {},
   }),

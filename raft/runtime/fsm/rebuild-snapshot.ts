@@ -13,7 +13,7 @@ import { CountedReader, type RestorableSnapshot, restoreFsm } from '../snapshot/
 import { EntryApplier } from './entry-applier.ts';
 
 /** The parts of a {@link SnapshotBuild} that are also available in another thread. */
-interface Rebuild extends Omit<SnapshotBuild, 'base' | 'sink'> {
+interface Rebuild extends Omit<SnapshotBuild, 'base' | 'sink' | 'onSinkLeftOpen'> {
   readonly base: RestorableSnapshot | null;
   readonly sink: Pick<SnapshotSink, 'id' | 'write'>;
   readonly lateCalls?: LateCalls;

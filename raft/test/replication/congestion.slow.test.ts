@@ -28,7 +28,7 @@ class BulkyFSM implements FSM {
 
   snapshot(): FSMSnapshot {
     return {
-      persist: async (sink) => void (await sink.write(new Uint8Array(20 * MB))),
+      persist: (sink) => sink.write(new Uint8Array(20 * MB)).then(() => sink.close()),
       release() {},
     };
   }

@@ -171,6 +171,52 @@ describe('a write after the snapshot was stored', () => {
   });
 });
 
+describe('the first requested snapshot of a run', () => {
+  const leaveOpen: Persist = (sink) => sink.write(BYTES);
+
+  it('keeps the log if the sink is left open, until the next snapshot', async () => {
+    const { nodes, time, raft, leader, firstIndex } = await start(leaveOpen);
+    await applyMany({ time }, leader, 1);
+    const { index } = (await leader.snaps.list())[0] ?? { index: 0 };
+    await time.result(raft.snapshot());
+    await time.pass(5000);
+    expect(firstIndex).toBe(index + 1);
+    expect(leader.store.firstIndex()).toBe(firstIndex);
+    await time.result(raft.snapshot());
+    expect(leader.store.firstIndex()).toBe(0);
+    await nodes.close();
+  });
+
+  it('compacts up to the previous snapshot, so that short runs do not fill the disk', async () => {
+    const { nodes, time, raft, leader } = await start(leaveOpen);
+    await time.result(raft.snapshot());
+    const previousIndex = raft.lastIndex();
+    const { fsm } = leader;
+    await time.result(leader.stop());
+    leader.prepareRestart(fsm);
+    await time.result(leader.start());
+    await nodes.leader();
+    await applyMany({ time }, leader, 1);
+    await time.result(leader.raft.snapshot());
+    expect(leader.store.firstIndex()).toBe(previousIndex + 1);
+    await nodes.close();
+  });
+
+  it('fails a second request that follows at once, if a write arrives 800 ms late', async () => {
+    const { nodes, time, raft, leader, firstIndex } = await start(
+      async (sink, sleep) => {
+        await sink.write(BYTES);
+        void sleep(800).then(() => sink.write(BYTES));
+      },
+      { snapshotInterval: 120_000 },
+    );
+    await time.result(raft.snapshot());
+    expect((await time.error(raft.snapshot()))?.message).toContain(LATE);
+    expect(leader.store.firstIndex()).toBe(firstIndex);
+    await nodes.close();
+  });
+});
+
 describe('the first periodic snapshot', () => {
   const periodic = (snapshotInterval: number) => ({ snapshotInterval, snapshotThreshold: 1 });
 
@@ -197,7 +243,6 @@ describe('the first periodic snapshot', () => {
       if (left === 'closed') await sink.close();
       returnedMs = time.clock.monotonicMs();
     }, periodic(ms));
-    // The snapshot that `start` took has left its sink open.
     const { fsm } = leader;
     await time.result(leader.stop());
     leader.prepareRestart(fsm);
@@ -216,7 +261,18 @@ describe('the first periodic snapshot', () => {
 
 const sleep: Sleep = (ms) => new Promise((resume) => setTimeout(resume, ms));
 
-it.each(MISTAKES)('fails a recovery whose persist() %s', async (_, persist, message) => {
+const writeAfterHeader: Persist = async (sink, sleep) => {
+  await sink.write(BYTES);
+  void sleep(0)
+    .then(() => sleep(0))
+    .then(() => sleep(0))
+    .then(() => sink.write(BYTES));
+};
+
+it.each<[string, Persist, string]>([
+  ...MISTAKES,
+  ['awaits only its header', writeAfterHeader, LATE],
+])('fails a recovery whose persist() %s', async (_, persist, message) => {
   const { node, store, snaps } = await stoppedNode();
   const fsm = new CustomFSM();
   fsm.persist = (sink) =>

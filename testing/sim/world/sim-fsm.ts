@@ -92,6 +92,7 @@ class StateSnapshot implements FSMSnapshot {
       lines = [];
     }
     if (lines.length > 0) await sink.write(utf8(lines.join('')));
+    await sink.close();
   }
 
   release(): void {
