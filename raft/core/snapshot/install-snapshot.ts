@@ -9,8 +9,6 @@ import { updateCampaignGuard } from '../election/campaign-guard.ts';
 import type { Handler } from '../handler.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
-import { beforeData } from '../membership/emptied-voters.ts';
-import { updateKnown } from '../membership/update-known.ts';
 import type { NodeState } from '../node-state.ts';
 import type { NewSnapshot, RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
@@ -95,7 +93,6 @@ function receive(
       size: request.size,
     };
     updateCampaignGuard(node, { term: request.term, commitIndex: null }, out);
-    updateKnown(node, beforeData(node, request.term), out);
     node.installation = snapshot;
     out.push({ kind: 'receiveSnapshot', ...snapshot });
   } catch (error) {

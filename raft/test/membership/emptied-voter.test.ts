@@ -251,35 +251,6 @@ describe('a voter that restarts empty under its old ID', () => {
 });
 
 describe('the record of known servers', () => {
-  it('does not mark a server that got its data after a rollback to an earlier release', async () => {
-    const { nodes, time, a, b } = await started(2);
-    const unused = nodes.add();
-    await start(nodes, unused);
-    await time.result(b.stop());
-    // The earlier release leaves the record as the first start wrote it.
-    await b.store.set(KNOWN_SERVERS.key, await unused.store.get(KNOWN_SERVERS.key));
-    await start(nodes, b);
-    await time.result((await nodes.leader([a, b])).raft.apply(utf8('both')));
-    await nodes.close();
-  });
-
-  it('does not mark an emptied voter again that has healed during a rollback', async () => {
-    const { nodes, time, a, b: old } = await started(2);
-    const b = await empty(nodes, old);
-    await start(nodes, b);
-    await time.pass(3000);
-    const stale = await b.store.get(KNOWN_SERVERS.key);
-    // The earlier release ignores the record, and leaves it unchanged.
-    for (const record of [new Uint8Array(), stale]) {
-      await time.result(b.stop());
-      await b.store.set(KNOWN_SERVERS.key, record);
-      await start(nodes, b);
-      await time.pass(1000);
-      await time.result((await nodes.leader([a, b])).raft.apply(utf8('both')));
-    }
-    await nodes.close();
-  });
-
   it('is not needed by data from an earlier release, which is intact', async () => {
     const { nodes, time, a, b, c } = await started(3);
     for (const node of [a, b]) await time.result(node.stop());
