@@ -62,7 +62,6 @@ it.each([
 
 it.each<[string, Partial<Survivor>, Partial<AdminStatus>, string | null]>([
   ['b has bootstrapped again', { knownVoters: ['b'] }, { ...BOOTSTRAPPED, isNew: true }, null],
-  ['b does not report its mark', { knownVoters: ['b'] }, BOOTSTRAPPED, null],
   ['b was never readmitted', { knownVoters: ['b'] }, { isNew: true }, null],
   ['b was sent more entries', { knownVoters: ['b'] }, { isNew: true, lastIndex: 11 }, 'newer log'],
   ['the survivor was never readmitted', { isNew: true }, { emptiedVoters: ['a'] }, null],

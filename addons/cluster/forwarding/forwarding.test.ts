@@ -91,7 +91,7 @@ it('returns the same responses on the leader and on a follower', async () => {
   const { outcomes, values } = await sim.call(a, on(a));
   expect(await sim.call(b, on(b))).toStrictEqual({ outcomes, values });
   expect(tally(outcomes)).toEqual({ applied: sent.length + 1, 'applied ERR_NOT_CLONEABLE': 3 });
-  expect(values[sent.length - 1]).toStrictEqual({ ...state, bytes: utf8('hi') });
+  expect(values[sent.length - 1]).toStrictEqual(state);
   expect(values[sent.length]).toBeInstanceOf(Error);
   expect(values[sent.length]).toMatchObject({
     name: 'RangeError',
@@ -353,7 +353,11 @@ it("starts a follower's requests together, but admin requests one per turn", asy
   const sim = new SimulatedCluster();
   const [a, b] = [await sim.found('a'), await sim.start('b')];
   const { network, scheduler, randomFor } = sim.world;
-  const body = encodeBody({ id: 'a', clusterID: a.raft.clusterID() });
+  const body = encodeBody({
+    id: 'a',
+    clusterID: a.raft.clusterID(),
+    via: { id: 'b', address: b.address },
+  });
   /** Sends 32 requests at once, and counts the turns in which their handler calls `method`. */
   const turnsFor = async (kind: number, method: 'readIndex' | 'status') => {
     const turns: number[] = [];

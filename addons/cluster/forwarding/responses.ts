@@ -1,7 +1,7 @@
 /** Carries a command's response or failure to the caller, the same whether or not it leads. */
 
 import { wellFormed } from '../../../internal/bytes.ts';
-import { COMMAND_LIMITS, msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
+import { COMMAND_LIMITS } from '../../../internal/codec/msgpack-codec.ts';
 import { readValue } from '../../../internal/codec/read-value.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
 import { receivedError } from '../../../internal/raft-error.ts';
@@ -15,7 +15,7 @@ import { oncePerCause } from './write.ts';
 export const MAX_ENCODED_BYTES = MAX_RESPONSE_BYTES - 4096;
 /** A string of this length is certainly within the size limit. */
 const SHORT_TEXT_LENGTH = 1024;
-/** Tags carry the strings that plain MessagePack cannot. */
+/** Tags carry the values that plain MessagePack cannot. */
 const TAGGED = { ...COMMAND_LIMITS, hasTags: true };
 
 /** Returns `[value]`, or the `[name, message, code]` of an error. */
@@ -31,15 +31,6 @@ function toError([name, message, code]: readonly unknown[]): Error {
   return code === null ? error : Object.assign(error, { code });
 }
 
-function encode(fields: unknown[]): Uint8Array {
-  try {
-    return msgpackCodec.encode(fields);
-  } catch {
-    // Only as a last resort, because older releases cannot read tags, which every `Buffer` gets.
-    return writeValue(fields, TAGGED).slice();
-  }
-}
-
 /**
  * Returns `null` for `undefined`. Throws `ERR_NOT_CLONEABLE`.
  *
@@ -51,7 +42,7 @@ export function encodeResponse(
 ): Uint8Array | null {
   if (response === undefined) return null;
   try {
-    const bytes = encode(toArray(response));
+    const bytes = writeValue(toArray(response), TAGGED).slice();
     if (bytes.length > MAX_ENCODED_BYTES) {
       throw new Error(`expected at most ${MAX_ENCODED_BYTES} bytes, got ${bytes.length}`);
     }
