@@ -27,6 +27,16 @@ describe('recoverCluster', () => {
     expect(await node.snaps.list()).toEqual([]);
   });
 
+  it('rejects an emptied voter that has only learned a term', async () => {
+    const node = new TestCluster().add();
+    await node.store.setUint64(KEY_CURRENT_TERM, 7);
+    await expect(recover(node, voters('a'))).rejects.toMatchObject({
+      code: 'ERR_RECOVER',
+      message: expect.stringContaining('no entries or snapshots'),
+    });
+    expect(await node.snaps.list()).toEqual([]);
+  });
+
   // Go: TestRaft_RecoverCluster
   it.each([0, 4, 25])('preserves %i commands, and the cluster restarts', async (count) => {
     const config = { trailingLogs: 10, snapshotThreshold: 5 };
