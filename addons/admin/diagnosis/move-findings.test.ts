@@ -43,6 +43,12 @@ it('suggests the server whose roll call has found the most', () => {
   expect(text).not.toContain('recover');
 });
 
+it('promises nothing about data that may be an older backup', () => {
+  const text = describeCluster({ a: waiting('a', 'ab'), b: waiting('b', 'ab'), c: TIMED_OUT });
+  expect(text).toContain('older backup, or writes may be lost');
+  expect(text).not.toContain('No writes');
+});
+
 it('does not advise a recovery if only the CLI cannot reach a voter that was found', () => {
   const text = describeCluster({ a: waiting('a', 'ab'), b: TIMED_OUT, c: CONNECTION_REFUSED });
   expect(text).toContain('members gone');

@@ -105,7 +105,7 @@ describe('a moved cluster whose other voters are a majority', () => {
 
     const pasted = `${gone.join(', ')}\r`.split(' ');
     expect(await run('members', 'gone', ` ${at}`, ...pasted, '--yes')).toMatch(
-      /^0: .*GONE.*done: .*is still a voter.*members remove/s,
+      /^(?!.*No writes)0: .*GONE.*done: .*is still a voter.*members remove/s,
     );
     for (const id of gone) expect(await run('members', 'remove', at, id, '-y')).toMatch(/^0: /);
     expect(await Promise.all(joins)).toEqual(running.map(() => null));

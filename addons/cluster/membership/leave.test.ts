@@ -76,7 +76,7 @@ it('keeps the leadership if a voter that the others need has long been down', as
   c.host.crash('kill');
   await sim.run(1000);
   const term = a.raft.currentTerm();
-  await expect(leave(sim, a)).rejects.toThrow('Start or remove c first');
+  await expect(leave(sim, a)).rejects.toThrow(/No response from c\. Wait .* loading a snapshot/);
   expect(a.raft.currentTerm()).toBe(term);
 });
 
