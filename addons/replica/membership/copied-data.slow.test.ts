@@ -38,10 +38,10 @@ async function startCluster(ids: string, config: Partial<Config> = {}) {
     return restart(one, new Map([...current, [one.id, `sim:new-${one.id}`]]));
   };
   /** Starts a copy of a replica's disk, and records every address that the copy dials. */
-  const startCopy = (original: Member) => {
+  const startCopy = (original: Member, ids = [...original.peers.keys()].join('')) => {
     const copy = all.add(original.id, null);
     copyDisk(original.host, copy.host);
-    copy.peers = peersAt('copy', [...original.peers.keys()].join(''));
+    copy.peers = peersAt('copy', ids);
     const dialed = new Set<string>();
     const resolve = all.network.destinationOf.bind(all.network);
     all.network.destinationOf = (from, to) => {
@@ -86,6 +86,15 @@ describe('a copy of a disk', () => {
     expect(c.isReady).toBe(true);
   });
 
+  it('is refused if its peers list only itself', async () => {
+    const { all, startCopy } = await startCluster('abc');
+    all.crash(all.get('c'));
+    const { copy, dialed } = startCopy(all.get('c'), 'c');
+    await all.run(5000);
+    expect(copy.failure).toMatchObject(MISMATCH);
+    expect([...dialed]).toEqual([]);
+  });
+
   it('forms its own cluster if a recovery was pending', async () => {
     const { all, startCopy } = await startCluster('abc');
     const c = all.get('c');
@@ -104,11 +113,14 @@ describe('a copy of a disk', () => {
     expect([...dialed].filter((address) => !address.includes('copy'))).toEqual([]);
   });
 
-  it('dials only its peers if the original was still catching up', async () => {
+  it.each([
+    ['abcd', ['sim:copy-a', 'sim:copy-b', 'sim:copy-c']],
+    ['d', []],
+  ])('dials only its peers, %s, if the original was still catching up', async (ids, expected) => {
     const { all, d, startCopy } = await interruptCatchUp();
-    const { dialed } = startCopy(d);
+    const { dialed } = startCopy(d, ids);
     await all.run(5000);
-    expect([...dialed].sort()).toEqual(['sim:copy-a', 'sim:copy-b', 'sim:copy-c']);
+    expect([...dialed].sort()).toEqual(expected);
   });
 });
 
@@ -143,6 +155,13 @@ describe('a member', () => {
     const { all, d } = await interruptCatchUp();
     all.start([d]);
     await all.allReady();
+  });
+
+  it('restarts in place with peers that list only itself', async () => {
+    const { all, restart } = await startCluster('abc');
+    const c = all.get('c');
+    await restart(c, new Map([['c', c.address]]));
+    expect(c.isReady).toBe(true);
   });
 
   it('moves with the join option', async () => {
