@@ -20,7 +20,11 @@ it('creates a cluster once, with the command that status suggests', async () => 
   );
   const { out } = await quorate('status', cluster.addresses.b);
   const [, address = ''] = /quorate\s+init\s+([\d.:]+)/.exec(out) ?? [];
-  expect(await quorate('init', address)).toMatchObject({ code: 0, out: 'ok: created the cluster' });
+  const { b, c } = cluster.addresses;
+  expect(await quorate('init', address)).toMatchObject({
+    code: 0,
+    out: `checked: no data on a, b at ${b}, c at ${c}\nok: created the cluster`,
+  });
   expect(await quorate('init', cluster.addresses.c)).toMatchObject({
     code: 1,
     err: expect.stringMatching(/^refused: .*cannot create a cluster: . already belongs to one$/),

@@ -19,6 +19,21 @@ it('waits until every seed confirms that it is empty', async () => {
   await expect(sim.call(a, () => init(0))).rejects.toMatchObject(REFUSED);
 });
 
+it.each([
+  ['an empty list', []],
+  ['a blank variable', ''.split(',')],
+  ['a function that finds nothing', async () => []],
+])('fails at once without seeds: %s', async (_, seeds) => {
+  const sim = new SimulatedCluster();
+  const a = await sim.start('a');
+  await expect(sim.call(a, () => a.cluster.init(seeds, 0))).rejects.toMatchObject({
+    code: 'ERR_INVALID_ARGUMENT',
+    message: expect.stringContaining('A single server must list itself: sim:a'),
+  });
+  expect(a.raft.lastIndex()).toBe(0);
+  await sim.call(a, () => a.cluster.init([a.address]));
+});
+
 it('refuses at once if a seed has data, even while another is down', async () => {
   const sim = new SimulatedCluster();
   const [a, b] = [await sim.found('a'), await sim.start('b')];

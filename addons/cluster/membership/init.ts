@@ -21,6 +21,16 @@ function assertNoEntries({ raft }: LocalServer): void {
   if (raft.lastIndex() > 0) throw refusal('this server already belongs to a cluster');
 }
 
+/** An empty list is what a blank variable or a failed discovery gives, so it proves nothing. */
+function assertHasSeeds({ address }: LocalServer, seeds: readonly ServerAddress[]): void {
+  if (seeds.length > 0) return;
+  const text = 'init has no seeds, so it cannot tell whether a cluster exists';
+  throw new RaftError(
+    'ERR_INVALID_ARGUMENT',
+    `${text}. A single server must list itself: ${address}`,
+  );
+}
+
 function isSelf(local: LocalServer, { id, address }: Identity): boolean {
   return id === local.id && address === local.address;
 }
@@ -78,10 +88,10 @@ function cannotTell(seed: ServerAddress, problem: string): RaftError {
   return new RaftError('ERR_INVALID_ADDRESS', `${text}. List the addresses that they advertise`);
 }
 
-/** Throws unless every server that a seed stands for confirms that it is empty. */
+/** Returns the servers that a seed stands for. Throws unless each confirms that it is empty. */
 async function assertEmpty(local: LocalServer, seed: ServerAddress, signal: AbortSignal) {
   const first = await askIfEmpty(local, seed, signal);
-  if (!isError(first) && first.address === seed) return;
+  if (!isError(first) && first.address === seed) return [first];
   // Never trust cached addresses: they may lack the servers that have the data.
   const lookUp = (peer: LeaderInfo) =>
     resolve(local, peer, { isFresh: true, signal }).catch((error: unknown) => {
@@ -108,12 +118,22 @@ async function assertEmpty(local: LocalServer, seed: ServerAddress, signal: Abor
   };
   if (peers.length === 0) throw unconfirmed(seed, new Error('it has no usable address'));
   await allOf((others.length > 0 ? others : peers).map(assertDirect));
+  return others;
 }
 
-/** See `ClusterMember.init`. */
-export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future<void> {
+/**
+ * See `ClusterMember.init`.
+ *
+ * @param checked receives the other servers that were found to be empty
+ */
+export function init(
+  local: LocalServer,
+  given: Seeds,
+  timeout: Timeout,
+  checked?: (servers: readonly LeaderInfo[]) => void,
+): Future<void> {
   const { raft, id, address } = local;
-  const seeds = readSeedNames(local, given);
+  const seeds = readSeedNames(local, given, (all) => assertHasSeeds(local, all));
   return keepTrying(local, {
     timeout,
     failure: 'no cluster was created',
@@ -124,8 +144,10 @@ export function init(local: LocalServer, given: Seeds, timeout: Timeout): Future
       // Each server raises its flag before it asks, so at least one of two sees the other's.
       local.initializing += 1;
       try {
-        await allOf((await seeds(ended)).map((seed) => assertEmpty(local, seed, ended)));
+        const names = await seeds(ended);
+        const empty = await allOf(names.map((seed) => assertEmpty(local, seed, ended)));
         ended.throwIfAborted();
+        checked?.(empty.flat().map((peer) => ({ id: peer.id, address: peer.address })));
         await raft.bootstrapCluster({ servers: [{ id, address }] });
       } finally {
         local.initializing -= 1;
@@ -144,9 +166,12 @@ export function initHandler(local: LocalServer): Handler {
       const text = `${local.id} is not waiting in join() as a voter, so it has no seeds to check`;
       throw new RaftError('ERR_SERVER_NOT_READY', text);
     }
-    await init(local, seeds, INIT_TIMEOUT_MS);
+    let checked: readonly LeaderInfo[] = [];
+    await init(local, seeds, INIT_TIMEOUT_MS, (servers) => {
+      checked = servers;
+    });
     // The operator's next command expects a leader. The join ends once this server leads.
     await resolvesWithin(local.clock, LEADER_TIMEOUT_MS, joining.error());
-    return null;
+    return checked;
   });
 }

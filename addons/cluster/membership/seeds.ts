@@ -46,11 +46,18 @@ function withoutHanging({ clock, closing }: LocalServer, ask: () => unknown): Se
  * Validates and copies seeds. Throws `ERR_INVALID_ARGUMENT`, as the returned function may. That
  * function leaves out this server, and checks every address before any is dialed: otherwise, a
  * malformed seed would show only when the others are down.
+ *
+ * @param check may throw for the list as it was given, which can include this server
  */
-export function readSeedNames(local: LocalServer, seeds: Seeds): SeedReader {
+export function readSeedNames(
+  local: LocalServer,
+  seeds: Seeds,
+  check?: (all: readonly ServerAddress[]) => void,
+): SeedReader {
   const copy = typeof seeds === 'function' ? withoutHanging(local, seeds) : readAddresses(seeds);
   return async (signal) => {
     const all = typeof copy === 'function' ? await copy(signal) : copy;
+    check?.(all);
     const others = all.filter((seed) => seed !== local.address);
     for (const seed of others) local.raft.access.dependencies.trans.assertDialable?.(seed);
     return others;
