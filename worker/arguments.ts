@@ -7,6 +7,7 @@ import { assertNotBundled } from '../internal/files/platform.ts';
 import { isPlainObject } from '../internal/type-guards.ts';
 import { assertBoolean, integerInRange, optional } from '../internal/validators.ts';
 import { wrapError } from '../raft/errors.ts';
+import { UNVERIFIED, type VerificationLimits } from '../raft/ports/snapshot-builder.ts';
 import type { FSMModule } from './fsm-module.ts';
 
 const MIN_HEAP_MIB = 16;
@@ -33,6 +34,13 @@ export interface SnapshotWorkerOptions extends WorkerThreadOptions {
    * snapshots without an error. Default: true.
    */
   readonly verifyLargeState?: boolean;
+  /**
+   * Set this to false to verify no build, whatever its size. That keeps the worker thread for an FSM
+   * that encodes one state differently each time, such as with a timestamp, whose snapshots would
+   * otherwise run on the main thread. An FSM that behaves differently in the worker thread then
+   * stores wrong snapshots without an error. Overrides `verifyLargeState`. Default: true.
+   */
+  readonly verify?: boolean;
 }
 
 /**
@@ -63,15 +71,16 @@ export function parseSnapshotWorkerArguments(
 ): {
   readonly source: FSMModule;
   readonly maxHeapMiB: number | undefined;
-  readonly verifyLargeState: boolean;
+  readonly verification: Partial<VerificationLimits>;
 } {
   const source = { url: moduleURL(module), argumentJSON: toLosslessJSON(argument) };
-  const given = assertOptions('options', options, ['maxHeapMiB', 'verifyLargeState']);
+  const given = assertOptions('options', options, ['maxHeapMiB', 'verify', 'verifyLargeState']);
   const maxHeapMiB = assertHeapLimit('maxHeapMiB', given.maxHeapMiB);
   const verifyLargeState =
     optional(assertBoolean)('verifyLargeState', given.verifyLargeState) ?? true;
+  const verify = optional(assertBoolean)('verify', given.verify) ?? true;
   assertNotBundled();
-  return { source, maxHeapMiB, verifyLargeState };
+  return { source, maxHeapMiB, verification: verify ? { verifyLargeState } : UNVERIFIED };
 }
 
 /** Throws like {@link parseSnapshotWorkerArguments}. */

@@ -54,6 +54,7 @@ it.each<[string, Parameters<typeof withSnapshotWorker>]>([
   ['property "limit" is Infinity', [MODULE, { limit: Number.POSITIVE_INFINITY }]],
   ['got a class instance', [MODULE, new Map()]],
   ['maxHeapMiB', [MODULE, null, { maxHeapMiB: 15 }]],
+  ['verify', [MODULE, null, Object({ verify: 'false' })]],
   ['verifyLargeState', [MODULE, null, Object({ verifyLargeState: 'false' })]],
 ])('rejects invalid parameters: %s', async (message, parameters) => {
   await expect(withSnapshotWorker(...parameters)).rejects.toMatchObject({

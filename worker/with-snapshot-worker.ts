@@ -40,7 +40,7 @@ const unusedThreads = new FinalizationRegistry<WorkerThread<ThreadTasks>>(
  * @param module the URL or absolute path of a module whose default export is a function that returns
  *   a new FSM, or a promise of one. Both threads import it during this call
  * @param argument a JSON value; every call of the factory receives a copy
- * @param options the thread's heap limit, and whether to verify a large state
+ * @param options the thread's heap limit, and which builds to verify
  * @returns the live FSM. Rejects with `ERR_INVALID_ARGUMENT` for an invalid parameter, with
  *   `ERR_SNAPSHOT_WORKER` if the thread cannot start or the module does not provide an in-memory FSM
  *   in both threads, and with `ERR_UNSUPPORTED_PLATFORM` if quorate is bundled
@@ -61,7 +61,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
   argument?: unknown,
   options: SnapshotWorkerOptions = {},
 ): Promise<T> {
-  const { source, maxHeapMiB, verifyLargeState } = parseSnapshotWorkerArguments(
+  const { source, maxHeapMiB, verification } = parseSnapshotWorkerArguments(
     module,
     argument,
     options,
@@ -82,7 +82,7 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
     await thread.terminate();
     throw wrapError('ERR_SNAPSHOT_WORKER', `${failure} in the worker thread`, error);
   }
-  declareCapabilities(fsm, { builder: new WorkerBuilder(thread, fsm, { verifyLargeState }) });
+  declareCapabilities(fsm, { builder: new WorkerBuilder(thread, fsm, verification) });
   unusedThreads.register(fsm, thread, thread);
   // The registry retains the thread, and the stack trace of a stopped thread's failure can retain
   // the FSM, which would then never be collected.

@@ -42,6 +42,13 @@ export interface VerificationLimits {
   readonly verifyLargeState: boolean;
 }
 
+/** Makes the node verify no builds. */
+export const UNVERIFIED: VerificationLimits = {
+  maxInputBytes: 0,
+  firstCheckCommands: Number.POSITIVE_INFINITY,
+  verifyLargeState: false,
+};
+
 /** The failure of a builder that was stopped to keep the process within its memory limit. */
 export class MemoryLimitError extends Error {
   constructor(limitBytes: number) {

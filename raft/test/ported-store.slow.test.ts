@@ -2,11 +2,12 @@ import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { applyMany, firstOf } from '../../dev/fixtures/behavior.ts';
 import { backupMeta, TestCluster, type TestNode } from '../../dev/fixtures/runtime.ts';
-import { TestBuilder, UNVERIFIED } from '../../dev/fixtures/snapshot/test-builder.ts';
+import { TestBuilder } from '../../dev/fixtures/snapshot/test-builder.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
 import { MockMonotonicLogStore } from '../../testing/kit/mock-monotonic-log-store.ts';
 import type { LogStore, MaybePromise } from '../ports/log.ts';
+import { UNVERIFIED } from '../ports/snapshot-builder.ts';
 
 type Call = <T>(work: () => MaybePromise<T>) => MaybePromise<T>;
 

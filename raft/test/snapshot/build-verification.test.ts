@@ -129,16 +129,31 @@ describe('verification', () => {
     expect(leader.lines).toContain(`error: ${BUILD_DIFFERS}`);
   });
 
-  it.each([false, true])('ends silently for a varying encoding (busy: %s)', async (isBusy) => {
+  it.each([false, true])('stores no build of a varying encoding (busy: %s)', async (isBusy) => {
     let encodings = 0;
     const { leader, raft, builder, live, snapshot } = await singleNode(paddedBy(() => encodings++));
     if (isBusy) builder.afterBuild = async () => void (await raft.apply(utf8('later')));
+    live.applied[0] = 'X';
+    for (let round = 0; round < 2; round += 1) {
+      await snapshot();
+      expect(await storedState(leader)).toEqual(live.applied);
+    }
+    expect(builder.baseIDs).toHaveLength(1);
+    expect(raft.status().snapshotWorkerFailure).toMatchObject({
+      code: 'ERR_SNAPSHOT_WORKER',
+      summary: expect.stringContaining('encodes one state differently each time'),
+      detail: expect.stringContaining('{ verify: false }'),
+    });
+  });
+
+  it('stores no build while the live FSM cannot be encoded', async () => {
+    const { time, leader, raft, builder, live, snapshot } = await singleNode();
+    live.onPersist = () => Promise.reject(new Error('cannot encode'));
+    expect((await time.error(raft.snapshot()))?.message).toContain('cannot encode');
+    expect([builder.baseIDs, await leader.snaps.list()]).toEqual([[], []]);
+    expect(raft.status().snapshotWorkerFailure?.detail).toContain('cannot encode');
+    live.onPersist = () => {};
     await snapshot();
-    const { released } = live;
-    await snapshot();
-    expect(live.released).toBe(released);
-    expect(builder.baseIDs).toHaveLength(2);
-    expect(complaints(leader)).toEqual([]);
     expect(raft.status().snapshotWorkerFailure).toBeNull();
   });
 

@@ -9,13 +9,13 @@ import {
   type TestNode,
   type TestNodeOptions,
 } from '../../../dev/fixtures/runtime.ts';
-import { TestBuilder, UNVERIFIED } from '../../../dev/fixtures/snapshot/test-builder.ts';
+import { TestBuilder } from '../../../dev/fixtures/snapshot/test-builder.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { typedFSM } from '../../../typed.ts';
 import { declareCapabilities } from '../../fsm-capabilities.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
-import { MemoryLimitError } from '../../ports/snapshot-builder.ts';
+import { MemoryLimitError, UNVERIFIED } from '../../ports/snapshot-builder.ts';
 import type { StateParts } from '../../runtime/fsm/barrier-reads.ts';
 import { NODE_LIMITS } from '../../runtime/shared/node-limits.ts';
 

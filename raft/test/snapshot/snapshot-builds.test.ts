@@ -11,7 +11,7 @@ import {
   type TestNode,
   type TestNodeOptions,
 } from '../../../dev/fixtures/runtime.ts';
-import { TestBuilder, UNVERIFIED } from '../../../dev/fixtures/snapshot/test-builder.ts';
+import { TestBuilder } from '../../../dev/fixtures/snapshot/test-builder.ts';
 import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { nameOfEntry } from '../../apply-failure.ts';
@@ -19,6 +19,7 @@ import { ErrRaftShutdown } from '../../errors.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
+import { UNVERIFIED } from '../../ports/snapshot-builder.ts';
 import { NODE_LIMITS } from '../../runtime/shared/node-limits.ts';
 
 const FALLBACK = 'warn: snapshot worker failed, falling back to a snapshot on the main thread';

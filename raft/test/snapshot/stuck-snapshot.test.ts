@@ -3,9 +3,10 @@ import { applyMany, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { startServers } from '../../../dev/fixtures/durable/servers.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM } from '../../../dev/fixtures/runtime.ts';
-import { TestBuilder, UNVERIFIED } from '../../../dev/fixtures/snapshot/test-builder.ts';
+import { TestBuilder } from '../../../dev/fixtures/snapshot/test-builder.ts';
 import { declareCapabilities } from '../../fsm-capabilities.ts';
 import type { FSM } from '../../ports/fsm.ts';
+import { UNVERIFIED } from '../../ports/snapshot-builder.ts';
 import { MemorySink } from '../../runtime/snapshot/persist.ts';
 
 const MINUTE_MS = 60_000;
