@@ -38,8 +38,8 @@ export function validateRequest(
   const target = parseHost(host);
   const isKnown = names.some((name) => parseHost(name)?.hostname === target?.hostname);
   if (target === undefined || !(isKnown || isSafeHost(target.hostname))) {
-    const known = ['an IP address', 'localhost', ...names].join(', ');
-    return `expected Host to be one of: ${known}; got "${host}"`;
+    // The caller is not authenticated, so do not list the names.
+    return `expected Host to be an IP address, localhost or an allowed name, got "${host}"`;
   }
   if (origin !== undefined && parseHost(origin.replace(/^https?:\/\//, ''))?.host !== target.host) {
     return `cross-origin request rejected: Origin "${origin}"`;

@@ -20,7 +20,6 @@ download() (
   mkdir -p "$TOOLS"
   cd "$TOOLS"
   conda_environment kube kubernetes-{server,client}=1.34 etcd coredns
-  conda_environment node nodejs=26
   apt-get download -qq containerd runc containernetworking-plugins catatonit iptables libip{4,6}tc2
   for package in *.deb; do
     dpkg --extract "$package" .
@@ -30,16 +29,19 @@ download() (
   touch complete
 )
 
-# No registry is reachable, so this layer stands in for node:26-slim.
+# No registry is reachable, so this layer, with the host's Node.js, stands in for node:26-slim.
 build_base_layer() (
   programs=(/usr/bin/{sh,env,sleep,tar,test})
-  mkdir -p "$LIVE"/image "$LIVE"/base/{etc,tmp,usr/local,usr/bin}
+  node=$(node -p process.execPath)
+  mkdir -p "$LIVE"/image "$LIVE"/base/{etc,tmp,usr/local/bin,usr/bin,usr/lib}
   cd "$LIVE/base"
   ln -s usr/bin bin
   cp --dereference "${programs[@]}" "$TOOLS/usr/bin/catatonit" usr/bin
-  ldd "${programs[@]}" "$TOOLS/node/bin/node" | grep -oP '\s\K/lib\S+' | sort -u |
+  ldd "${programs[@]}" "$node" | grep -oP '\s\K/lib\S+' | sort -u |
     xargs cp --dereference --parents --target-directory .
-  cp --archive --link "$TOOLS"/node/{bin,lib} usr/local
+  # The image has no ld.so.cache, so a library from any other directory goes to a default one.
+  ldd "$node" | awk '$3 ~ /^\// { print $3 }' | xargs cp --dereference --target-directory usr/lib
+  cp "$node" usr/local/bin
   echo 'node:x:1000:1000::/tmp:/bin/sh' >etc/passwd
   tar -cf "$LIVE/image/base.tar" .
 )

@@ -18,7 +18,7 @@ TOOLS=$KUBE_STATE/tools # Downloads, kept between runs.
 LIVE=$KUBE_STATE/live   # Everything that belongs to the running cluster.
 
 export KUBE_STATE KUBECONFIG=$LIVE/kubeconfig KUBECACHEDIR=$LIVE/cache
-export PATH=$TOOLS/kube/bin:$TOOLS/node/bin:$TOOLS/usr/bin:$TOOLS/usr/sbin:$PATH
+export PATH=$TOOLS/kube/bin:$TOOLS/usr/bin:$TOOLS/usr/sbin:$PATH
 
 # retry COMMAND...: tries for about 90 seconds, and shows only the last attempt's output.
 retry() {

@@ -44,7 +44,7 @@ function inline(title: string, start: string, pod = ''): string {
 }
 
 /** What the operator's shell has defined so far. */
-let definitions = `${inline('Set up', 'source')}\n`;
+const definitions = `${inline('Set up', 'source')}\n`;
 
 async function run(...lines: string[]): Promise<string> {
   const args = ['-c', [definitions, ...lines].join('\n')];
@@ -90,7 +90,7 @@ const serverPID = (pod: string) => `$(pgrep -f '^node .*--name=${pod} ')`;
 
 /** Retries while the pods are starting. */
 const createCluster = () =>
-  waitFor('the cluster', () => sleep(2000).then(() => run(block('Create', 1))));
+  waitFor('the cluster', () => sleep(2000).then(() => run(block('Create', 2))));
 
 /** OpenSSL 3.0 cannot backdate a certificate, so a second CA issues one that is due for renewal. */
 async function issueOldCertificate(validDays: number): Promise<void> {
@@ -107,15 +107,18 @@ const backdatedCA = TestCA.create('backdated', 400, 100);
 
 async function renewSecret(): Promise<void> {
   await run(block('Create certificates', 1, 'tls').replaceAll('10.0.0.1', 'kv'));
-  await run(block('Enable TLS'));
+  await run(block('Create'));
 }
+
+/** What a client sends, once the Secret exists. */
+const credentials = { authorization: '' };
 
 async function write(host: string, key: string): Promise<boolean> {
   const response = await fetch(`http://${host}/kv${key}`, {
     method: 'PUT',
     body: '1',
     // A Service balances connections, not requests.
-    headers: { connection: 'close' },
+    headers: { ...credentials, connection: 'close' },
     signal: AbortSignal.timeout(10_000),
   });
   const text = await response.text();
@@ -124,7 +127,7 @@ async function write(host: string, key: string): Promise<boolean> {
 }
 
 async function keysAt(host: string): Promise<string[]> {
-  const response = await fetch(`http://${host}:8400/kv`);
+  const response = await fetch(`http://${host}:8400/kv`, { headers: credentials });
   const lines = (await response.text()).split('\n').slice(0, -1);
   expect(response.status).toBe(200);
   return lines.map((line) => `/${JSON.parse(line)[0]}`);
@@ -153,19 +156,31 @@ afterAll(() => writers.stop());
 it('creates the cluster only on request, and only once', async () => {
   await run('kubectl label namespace default pod-security.kubernetes.io/enforce=restricted');
   edit(/^ +requiredDuringScheduling.*\n.*\n/m, '');
-  await run(block('Create'), inline('Create', APPLY));
+  await run(block('Create certificates', 0, 'tls'));
+  appendFileSync(join(KUBE_PROJECT, 'raft-ca.pem'), `${(await backdatedCA).pem}\n`);
+  await renewSecret();
+  await run(block('Create', 1), inline('Create', APPLY));
+  const token = await run(`kubectl get secret kv-token -o 'jsonpath={.data.token}'`);
+  credentials.authorization = `Bearer ${atob(token)}`;
   await waitFor('the pods', () =>
     run(...PODS.map((pod) => `kubectl logs ${pod} | grep listening &&`), ':'),
   );
   expect(await status()).toMatchObject({ leader: null });
   await createCluster();
-  await expect(run(block('Create', 1))).rejects.toThrow('already belongs to a cluster');
+  await expect(run(block('Create', 2))).rejects.toThrow('already belongs to a cluster');
   const { clusterID } = await status();
-  await run(block('Create'), inline('Create', APPLY));
+  await run(block('Create'), block('Create', 1), inline('Create', APPLY));
   expect(await status()).toMatchObject({ clusterID, health: 'HEALTHY' });
   await run(`kubectl exec kv-0 -- node -e 'fetch("http://kv/ready").then((r) => assert(r.ok))'`);
   expect(await run(block('Size'))).toMatch(/RssAnon:\s+\d+ kB/);
   services = await get('services --field-selector metadata.name=kv', '.spec.clusterIP');
+});
+
+it('turns away a client without the token, and a CLI without a certificate', async () => {
+  for (const path of ['/kv', '/status']) {
+    expect((await fetch(`http://${services[0]}${path}`)).status).toBe(401);
+  }
+  await expect(run('TLS=', 'status')).rejects.toThrow('--tls-ca');
 });
 
 // The cluster's network plugin ignores policies, so this evaluates the selectors instead.
@@ -253,14 +268,20 @@ it('resumes after a smaller `replicas` was applied by mistake', async () => {
   expect(await status()).toMatchObject({ clusterID });
 });
 
-it('enables TLS', async () => {
-  await run(block('Create certificates', 0, 'tls'));
-  appendFileSync(join(KUBE_PROJECT, 'raft-ca.pem'), `${(await backdatedCA).pem}\n`);
+it('runs without TLS only with --insecure, and enables TLS', async () => {
+  const secure = readFileSync(MANIFEST, 'utf8');
+  edit(/- --tls-ca.*\n.*\n.*/, '# no TLS');
+  await run(APPLY, 'kubectl delete pod kv-0');
+  await waitFor('the refusal', () => run('kubectl logs kv-0 | grep "pass --insecure"'));
+  edit(/# no TLS/, '- --insecure');
+  edit(/^( +)- name: RAFT_KV_TOKEN/m, '$1- { name: QUORATE_ADMIN_TOKEN, value: secret }\n$&');
+  await run(inline('Set up', 'TLS='), `${APPLY} && kubectl delete pods -l app=kv && healthy`);
+  await writers.waitForProgress(50);
+
   await issueOldCertificate(1);
-  edit(/# (?=- --tls)/g, '');
-  await run(block('Enable TLS'), block('Enable TLS', 1), block('Enable TLS', 2));
-  await expect(run('status')).rejects.toThrow();
-  definitions += block('Enable TLS', 1);
+  writeFileSync(MANIFEST, secure);
+  await run('TLS=', block('Create'), inline('Enable TLS', 'unset'), block('Enable TLS'));
+  await expect(run('TLS=', 'status')).rejects.toThrow();
 });
 
 it('renews a certificate that is about to expire', async () => {
@@ -273,7 +294,7 @@ it('renews a certificate that is about to expire', async () => {
 it('replaces a certificate that has expired', async () => {
   const lifetimeMs = 60_000;
   await issueOldCertificate(lifetimeMs / 86_400_000);
-  await Promise.all([run(block('Enable TLS'), 'kubectl delete pods -l app=kv'), sleep(lifetimeMs)]);
+  await Promise.all([run(block('Create'), 'kubectl delete pods -l app=kv'), sleep(lifetimeMs)]);
   await expect(run(IMPATIENT, block('Restart'))).rejects.toThrow(/expired.*Stopped:/s);
   await renewSecret();
   await run(inline('Replace an expired', 'kubectl delete'));
@@ -383,7 +404,9 @@ async function restoreAfter(damage: (host: string) => Promise<unknown>): Promise
 
 it('takes a backup that restores the writes made before it', async () => {
   const host = await restoreAfter((service) => write(service, '/after-the-backup'));
-  expect((await fetch(`http://${host}/kv/after-the-backup`)).status).toBe(404);
+  expect((await fetch(`http://${host}/kv/after-the-backup`, { headers: credentials })).status).toBe(
+    404,
+  );
 });
 
 it('rebuilds the cluster from a backup after the loss of all volumes', async () => {

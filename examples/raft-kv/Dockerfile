@@ -1,4 +1,5 @@
 # See docs/operations/deployment.md#run-with-docker.
+# It needs Node.js 26.12.1 or later, so build with --pull. Pass RAFT_KV_TOKEN only when you run it.
 FROM node:26-slim
 WORKDIR /opt/raft-kv
 COPY package.json package-lock.json quorate-*.tgz ./

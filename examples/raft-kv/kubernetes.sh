@@ -1,6 +1,10 @@
 # shellcheck shell=bash
 # The Bash functions that docs/operations/kubernetes.md uses. Load them with `source`.
 
+# The CLI's credentials. For a cluster without TLS, set TLS to the empty string.
+TLS=${TLS---tls-ca /tls/raft-ca.pem --tls-cert /tls/kv.pem --tls-key /tls/kv-key.pem \
+  --tls-server-name server.raft.internal}
+
 # $TLS is unquoted, because it holds several flags or none.
 quorate() { kubectl exec service/kv -- node_modules/.bin/quorate "$@" $TLS; }
 status() { quorate status 127.0.0.1:7400 "$@"; }

@@ -74,9 +74,9 @@ spec:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NS, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: PEERS, value: kv-peers.$(NS).svc.cluster.local }
-            # Without TLS, a server needs this to join.
-            - name: QUORATE_ADMIN_TOKEN
-              valueFrom: { secretKeyRef: { name: kv-admin, key: token } }
+            # HTTP clients send this as a bearer token.
+            - name: RAFT_KV_TOKEN
+              valueFrom: { secretKeyRef: { name: kv-token, key: token } }
           command: [node, raft-kv/server.ts]
           args:
             - --name=$(POD)
@@ -87,9 +87,9 @@ spec:
             # Name every pod. $(PEERS) alone omits a pending pod, whose data `init` would overlook.
             - --join=kv-0.$(PEERS):7400,kv-1.$(PEERS):7400,kv-2.$(PEERS):7400
             - --allow-host=kv,kv.$(NS),kv.$(NS).svc,kv.$(NS).svc.cluster.local
-            # - --tls-ca=/tls/raft-ca.pem
-            # - --tls-cert=/tls/kv.pem
-            # - --tls-key=/tls/kv-key.pem
+            - --tls-ca=/tls/raft-ca.pem
+            - --tls-cert=/tls/kv.pem
+            - --tls-key=/tls/kv-key.pem
           ports: [{ name: raft, containerPort: 7400 }, { name: http, containerPort: 8400 }]
           # Never use /ready as a liveness probe: it fails everywhere while there is no leader.
           readinessProbe:
@@ -105,7 +105,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
           volumeMounts: [{ name: data, mountPath: /data }, { name: tls, mountPath: /tls }]
-      volumes: [{ name: tls, secret: { secretName: kv-tls, optional: true } }]
+      volumes: [{ name: tls, secret: { secretName: kv-tls } }]
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:
