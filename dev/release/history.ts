@@ -6,14 +6,8 @@ import { ROOT } from '../root.ts';
 /** The directory with one fixture folder per release, relative to the repository root. */
 export const RELEASES = 'dev/release/directories/releases';
 
-/**
- * The builds that came before the first tag. Both report version 1.0.0. The first defines the format
- * versions, and the second added tagged snapshot values and the `KnownServers` record.
- */
-export const UNTAGGED_BUILDS = [
-  '0dfbdb402f34d2a54f1069b0037ea3bb50e6b08e',
-  'a39185357d7622e7fffb0424762006a17b28afb1',
-];
+/** The commit of 2.0.0, the last release before the first tag. */
+export const UNTAGGED_RELEASE = '2de4caea31d7d5d7fe8d1c819f6c7ab43ba79fbe';
 
 /** Runs git and returns its trimmed stdout. @throws Error if git fails */
 export function git(args: readonly string[], cwd = ROOT): string {

@@ -5,37 +5,34 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { GENEROUS_MS } from '../../fixtures/real-world.ts';
 import { killChildren } from '../../processes/cluster/program.ts';
 import { ROOT } from '../../root.ts';
-import { lastReleaseTag, RELEASES, UNTAGGED_BUILDS } from '../history.ts';
+import { lastReleaseTag, RELEASES, UNTAGGED_RELEASE } from '../history.ts';
 import { buildRelease } from './build-release.ts';
 import { type Build, type State, UpgradeCluster } from './upgrade-cluster.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
 const tag = lastReleaseTag();
 const current: Build = { name: 'the current build', root: ROOT };
-const earlierBuilds = (tag === null ? UNTAGGED_BUILDS : [tag]).map(
-  (name): Build => ({ name, root: join(directory, name) }),
-);
+const commit = tag ?? UNTAGGED_RELEASE;
+const released: Build = { name: commit, root: join(directory, commit) };
 
 /**
  * Each step names the member to restart, its new build, and whether it must install a snapshot. In
  * each direction, the first member catches up from the other build's snapshot, the second from the
  * log.
  */
-function stepsFrom(released: Build) {
-  return [
-    ['a', current, true],
-    ['b', current, false],
-    ['c', current, true],
-    ['c', released, true],
-    ['b', released, false],
-    ['a', released, true],
-  ] as const;
-}
+const STEPS = [
+  ['a', current, true],
+  ['b', current, false],
+  ['c', current, true],
+  ['c', released, true],
+  ['b', released, false],
+  ['a', released, true],
+] as const;
 
 beforeAll(async () => {
   if (tag !== null) return;
-  // Each version has fixtures, so a second one after 1.0.0 means that this clone lacks a tag.
-  const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !one.startsWith('1.0.0'));
+  // Each version has fixtures, so a second one after 2.0.0 means that this clone lacks a tag.
+  const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !/^[12]\.0\.0/.test(one));
   expect(versions, 'the last release has no tag: fetch the full history and tags').toHaveLength(1);
 });
 afterAll(() => rm(directory, { recursive: true, force: true }));
@@ -43,13 +40,9 @@ afterAll(() => rm(directory, { recursive: true, force: true }));
 const isJob = (line: string): boolean => line.startsWith('job ');
 
 /** Rolls forward and back, and checks every member after each step. */
-async function rollAll(
-  released: Build,
-  cluster: UpgradeCluster,
-  check: (state: State) => void,
-): Promise<void> {
+async function rollAll(cluster: UpgradeCluster, check: (state: State) => void): Promise<void> {
   await cluster.startAll(released);
-  for (const [id, build, needsSnapshot] of stepsFrom(released)) {
+  for (const [id, build, needsSnapshot] of STEPS) {
     await cluster.roll(id, build, needsSnapshot);
     const states = await cluster.states();
     const longest = states
@@ -80,7 +73,7 @@ async function rollAll(
   console.log(`${cluster.acknowledged.length} writes were acknowledged`);
 }
 
-describe.for(earlierBuilds)('rolling upgrade from $name and rollback, under load', (released) => {
+describe(`rolling upgrade from ${commit} and rollback, under load`, () => {
   const data = join(released.root, 'data');
   beforeAll(() => buildRelease(released.name, released.root));
   afterAll(() => killChildren());
@@ -88,28 +81,24 @@ describe.for(earlierBuilds)('rolling upgrade from $name and rollback, under load
   // These run concurrently, because they are mostly idle.
   it.concurrent('applies every acknowledged write exactly once on three Raft nodes', async () => {
     const kinds = { a: 'wal', b: 'lmdb', c: 'wal' } as const;
-    await rollAll(released, new UpgradeCluster(join(data, 'plain'), kinds), () => {});
+    await rollAll(new UpgradeCluster(join(data, 'plain'), kinds), () => {});
   });
 
   it.concurrent('applies every acknowledged write exactly once on three LMDB nodes', async () => {
     const kinds = { a: 'lmdb', b: 'lmdb', c: 'lmdb' } as const;
-    await rollAll(released, new UpgradeCluster(join(data, 'lmdb'), kinds), () => {});
+    await rollAll(new UpgradeCluster(join(data, 'lmdb'), kinds), () => {});
   });
 
   it.concurrent('applies writes exactly once on three replicas while an old diskless worker keeps its lock', async () => {
     // The lock holder's writes carry its fencing token, and every step waits for one of them.
     const kinds = { a: 'replica', b: 'replica', c: 'replica', holder: 'holder' } as const;
     let tokens: number[] = [];
-    await rollAll(
-      released,
-      new UpgradeCluster(join(data, 'replicas'), kinds),
-      ({ lines, isFree }) => {
-        expect(isFree).toBe(false);
-        expect(lines.filter((line) => line === 'once')).toHaveLength(1);
-        tokens = lines.filter(isJob).map((line) => Number(line.split(' ')[1]));
-        expect(tokens, 'fencing tokens never decrease').toEqual(tokens.toSorted((a, b) => a - b));
-      },
-    );
+    await rollAll(new UpgradeCluster(join(data, 'replicas'), kinds), ({ lines, isFree }) => {
+      expect(isFree).toBe(false);
+      expect(lines.filter((line) => line === 'once')).toHaveLength(1);
+      tokens = lines.filter(isJob).map((line) => Number(line.split(' ')[1]));
+      expect(tokens, 'fencing tokens never decrease').toEqual(tokens.toSorted((a, b) => a - b));
+    });
     expect(new Set(tokens).size, 'the job moved between replicas').toBeGreaterThan(2);
   });
 });
