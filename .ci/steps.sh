@@ -102,15 +102,14 @@ prepare_slow_tests() {
   step 'unshare -rm mount -t tmpfs none /mnt'
 }
 
-# use_node VERSION: the following steps run on conda-forge's Node.js of that version.
+# use_node VERSION: the following steps run on that Node.js. conda-forge has none that is new enough.
 use_node() {
-  local prefix=$scratch/node-$1
+  local prefix=$scratch/node-$1 name
+  name=node-linux-$(node -p process.arch)
   if [[ ! -d $prefix ]]; then
-    step "micromamba create --yes --quiet --prefix '$prefix' -c conda-forge nodejs=$1" || close
-    # Its bin/ also has an openssl and other programs, which must not hide those of the system.
-    mkdir "$prefix/path" && ln -s "$prefix"/bin/{node,npm,npx} "$prefix/path"
+    step "npm install --ignore-scripts --no-audit --prefix '$prefix' $name@$1" || close
   fi
-  PATH=$prefix/path:$PATH
+  PATH=$prefix/node_modules/$name/bin:$PATH
   printf '\n=== on Node.js %s\n' "$(node --version)"
 }
 

@@ -1,5 +1,4 @@
 import { describe, invalidArgument } from '../internal/checks.ts';
-import { parseJSON } from '../internal/parse-json.ts';
 import { checkComponents } from '../raft/arguments.ts';
 import { asError } from '../raft/errors.ts';
 import { isDurableStorage } from '../raft/ports/durable-fsm.ts';
@@ -71,5 +70,5 @@ export async function importModule<T extends FSM>({
   argumentJSON,
 }: FSMModule): Promise<() => Promise<T>> {
   const create = await importFactory<T>(url);
-  return () => create(argumentJSON === undefined ? undefined : parseJSON(argumentJSON));
+  return () => create(argumentJSON === undefined ? undefined : JSON.parse(argumentJSON));
 }

@@ -7,10 +7,10 @@ interface Lockfile {
 }
 
 // If this fails, choose another version of the package, using `overrides` if it is indirect.
-it('locks only packages that support every release of Node.js 26', () => {
+it('locks only packages that support every release of Node.js 26 that quorate does', () => {
   const { packages }: Lockfile = JSON.parse(readText('package-lock.json'));
   const unsupported = Object.entries(packages)
-    .filter(([, { engines }]) => !subset('^26.0.0', engines?.node ?? '*'))
+    .filter(([, { engines }]) => !subset('^26.12.1', engines?.node ?? '*'))
     .map(([path, { engines }]) => `${path} requires ${engines?.node}`);
   expect(unsupported).toEqual([]);
 });

@@ -1,6 +1,4 @@
-// An FSM that announces every change on a MessagePort; see settings-watch.js. Its settings are
-// strings. Before you store objects from clients, see
-// docs/guides/replicas.md#jsonparse-can-return-the-wrong-key.
+// An FSM that announces every change on a MessagePort; see settings-watch.js.
 import { json } from 'node:stream/consumers';
 
 export default ({ changes }) => {
