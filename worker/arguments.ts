@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url';
 import type { Transferable } from 'node:worker_threads';
 import { assertOptions, describe, throwInvalid } from '../internal/checks.ts';
 import { assertNotBundled } from '../internal/files/platform.ts';
+import { checkNodeVersion } from '../internal/node-version.ts';
 import { isPlainObject } from '../internal/type-guards.ts';
 import { assertBoolean, integerInRange, optional } from '../internal/validators.ts';
 import { wrapError } from '../raft/errors.ts';
@@ -80,6 +81,7 @@ export function parseSnapshotWorkerArguments(
     optional(assertBoolean)('verifyLargeState', given.verifyLargeState) ?? true;
   const verify = optional(assertBoolean)('verify', given.verify) ?? true;
   assertNotBundled();
+  checkNodeVersion();
   return { source, maxHeapMiB, verification: verify ? { verifyLargeState } : UNVERIFIED };
 }
 
@@ -97,6 +99,7 @@ export function parseWorkerFSMArguments(
   const given = assertOptions('options', options, ['maxHeapMiB', 'transfer']);
   const maxHeapMiB = assertHeapLimit('maxHeapMiB', given.maxHeapMiB);
   assertNotBundled();
+  checkNodeVersion();
   return { url, cloned: cloneArgument(argument, given.transfer ?? []), maxHeapMiB };
 }
 
