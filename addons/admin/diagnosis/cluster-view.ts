@@ -214,7 +214,8 @@ function conditionOf(
   if (!status.hasData) return 'empty';
   if (status.role === WAITING) return 'starting';
   // A server cannot respond to a new leader until it has stored that leader's term.
-  return isPartitioned && !status.diskStall ? 'partitioned' : 'running';
+  const isBlocked = status.diskStall !== null || status.isLoadingSnapshot;
+  return isPartitioned && !isBlocked ? 'partitioned' : 'running';
 }
 
 /** Returns the voters that do not count. Without a leader, each candidate reports those it asked. */

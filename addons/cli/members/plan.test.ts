@@ -14,9 +14,10 @@ const viewWith = (changes: StatusOverrides, members: readonly Server[] = MEMBERS
   viewOf(clusterFixture({ all: { isReplica: false }, ...changes }, members), '10.0.0.1:7400');
 
 it.each<[string, StatusOverrides]>([
-  ['its leader', { a: { emptiedVoters: ['b'] } }],
-  ['itself', { b: { isNew: true } }],
-])('does not count on a voter that %s reports as having started empty', (_, changes) => {
+  ['its leader reports as having started empty', { a: { emptiedVoters: ['b'] } }],
+  ['has started empty', { b: { isNew: true } }],
+  ['is loading a snapshot', { b: { isLoadingSnapshot: true } }],
+])('does not count on a voter that %s', (_, changes) => {
   const view = viewWith(changes);
   expect(() => planChange(view, { action: 'remove', id: 'c' })).toThrow(
     /writes would stop.*wait until b has caught up/s,

@@ -44,8 +44,8 @@ export async function transfer(session: Session, prompter: Prompter, given = '')
   const wanted = id === '' ? others : [memberOf(leader.members, id)];
   const eligible = wanted.filter((member) => isVoter(member) && running.has(member.id));
   if (eligible.length === 0) {
-    const empty = wanted.find((member) => catchingUp.has(member.id))?.id;
-    if (empty !== undefined) throw refusal(`${empty} started without data`, waitAdvice(empty));
+    const behind = wanted.find((member) => catchingUp.has(member.id))?.id;
+    if (behind !== undefined) throw refusal(`${behind} is catching up`, waitAdvice(behind));
     const why = wanted.some(isVoter) ? 'is not responding' : 'is a nonvoter';
     const reason = id === '' ? 'no other voter is responding' : `${id} ${why}, so it cannot lead`;
     throw refusal(reason, cliCommand('status', session.address));

@@ -20,7 +20,7 @@ export interface View {
   readonly leader: AdminStatus;
   /** Members that respond to the CLI or to the leader, except for those in `catchingUp`. */
   readonly running: ReadonlySet<ServerID>;
-  /** Voters that respond, but started empty and cannot be counted on yet. */
+  /** Voters that respond, but cannot be counted on yet: they started empty, or load a snapshot. */
   readonly catchingUp: ReadonlySet<ServerID>;
   /** Running members that report no status, and so could not serve admin requests as leader. */
   readonly withoutAdmin: ReadonlySet<ServerID>;
@@ -97,9 +97,14 @@ export function viewOf(survey: StatusResponses, address: string): View {
   );
   const running = new Set([leader, ...responding, ...recentlyContacted].map(({ id }) => id));
   const marked = survey.servers.flatMap(({ id, response }) => (isNewIn(response) ? [id] : []));
+  const loading = statusesOf(survey).flatMap(({ id, isLoadingSnapshot }) =>
+    isLoadingSnapshot ? [id] : [],
+  );
   const voters = leader.members.filter(isVoter).map(({ id }) => id);
   const catchingUp = new Set(
-    [...leader.emptiedVoters, ...marked].filter((id) => voters.includes(id) && running.has(id)),
+    [...leader.emptiedVoters, ...marked, ...loading].filter(
+      (id) => voters.includes(id) && running.has(id),
+    ),
   );
   for (const id of catchingUp) running.delete(id);
   const withoutAdmin = new Set(running);
