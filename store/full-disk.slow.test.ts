@@ -86,12 +86,17 @@ async function reopenWithoutLockFile() {
   rmSync(path + '/lock.mdb');
   fillDisk();
   await newLMDBStore({ path }).catch((error) => console.log(error.code));
+  rmSync(ballast);
+  await (await newLMDBStore({ path })).close();
 }
 
 async function createOnFullDisk() {
   fillDisk();
   await newLMDBStore({ path }).catch((error) => console.log(error.code));
   await startMap(durableMap(disk + '/map')).catch((error) => console.log(error.code));
+  rmSync(ballast);
+  await (await newLMDBStore({ path })).close();
+  await (await startMap(durableMap(disk + '/map'))).close();
 }
 
 async function restartWithUnfinishedSnapshot() {

@@ -268,6 +268,8 @@ describe('a write in progress', () => {
     await expect(store.deleteRange(5, 50)).rejects.toThrow('lost the lock');
     expect(() => store.getLog(8)).toThrow(ErrLogNotFound);
     expect(store.getLogRange(1, 4, ALL_BYTES)).toEqual(commands(1, 4));
+    await store.close();
+    expect((await open()).store.getLogRange(1, 4, ALL_BYTES)).toEqual(commands(1, 4));
   });
 });
 

@@ -22,23 +22,31 @@ const program = await bundleProgram(`
   const openers = {
     async lmdb() {
       const store = await (await import('./store/lmdb/index.ts')).newLMDBStore({ path });
-      return [store, (index) => store.storeLog(entry(index))];
+      return [store, (index) => store.storeLog(entry(index)), () => store.lastIndex()];
     },
     async wal() {
       const store = await (await import('./store/wal/index.ts')).newWALStore({ path });
       // With an open segment, closing commits to LMDB once more.
-      await store.storeLog(entry(1));
-      return [store, (term) => store.setUint64(Buffer.from('CurrentTerm'), term)];
+      await store.storeLog(entry(store.lastIndex() + 1));
+      const key = Buffer.from('CurrentTerm');
+      return [store, (term) => store.setUint64(key, term), () => store.getUint64(key)];
     },
     async map() {
       const { openLMDBFile, writeError } = await import('./store/internal.ts');
       const file = await openLMDBFile(path + '/data.mdb');
       const write = (count) => file.batch(() => file.put('key', Buffer.of(count)));
       const fail = async (thrown) => Promise.reject(await writeError(thrown, path, 1));
-      return [file, (count) => write(count).catch(fail)];
+      return [file, (count) => write(count).catch(fail), () => file.get('key')[0]];
     },
   };
-  const [store, write] = await openers[kind]();
+  const [store, write, read] = await openers[kind]();
+  if (option === 'reopen') {
+    const found = read();
+    await write(found + 1);
+    console.log(found, read());
+    await store.close();
+    process.exit();
+  }
   // Takes the pool thread's call count past the main thread's, so that a fault hits only one.
   for (let count = 1; count <= 6; count += 1) await write(count);
   report('opened;');
@@ -67,7 +75,7 @@ describe.each(['lmdb', 'wal', 'map'])('the LMDB file of the %s store', (kind) =>
     const filter = ['-e', TRACED, '-P', join(path, 'data.mdb'), '-P', output];
     const command = [process.execPath, program, kind, path, option];
     await run('strace', '-fy', '--seccomp-bpf', '-o', log, ...filter, ...flags, ...command);
-    return { output: await readFile(output, 'utf8'), calls: await readFile(log, 'utf8') };
+    return { path, output: await readFile(output, 'utf8'), calls: await readFile(log, 'utf8') };
   }
 
   it('is not inherited by a child process', async (test) => {
@@ -95,14 +103,23 @@ describe.each(['lmdb', 'wal', 'map'])('the LMDB file of the %s store', (kind) =>
     { step: 'meta page', error: 'EPERM', call: 'pwrite64' },
     { step: 'data flush', error: 'ENOENT', call: 'fdatasync' },
     { step: 'final flush', error: 'EIO', call: 'fdatasync', platform: 'darwin' },
-  ])('fails and closes after $error in the $step', async ({ error, call, platform }, test) => {
-    needs(test, 'strace');
-    // Find the first write's last call of this kind in a healthy run, then make that call fail.
-    const before = (await trace([], platform)).calls.split('"written;"')[0] ?? '';
-    const threads: string[] = before.match(new RegExp(`^\\d+(?= +${call}\\()`, 'gm')) ?? [];
-    const when = threads.filter((thread) => thread === threads.at(-1)).length;
-    const inject = ['-e', `inject=${call}:error=${error}:when=${when}`];
-    const { output } = await trace(inject, platform);
-    expect(output).toMatch(/^opened;ERR_STORE_WRITE;(ERR_STORE_(WRITE|FAILED);){2}closed$/);
-  });
+  ])(
+    'fails, closes and reopens after $error in the $step',
+    async ({ error, call, platform }, test) => {
+      needs(test, 'strace');
+      // Find the first write's last call of this kind in a healthy run, then make that call fail.
+      const before = (await trace([], platform)).calls.split('"written;"')[0] ?? '';
+      const threads: string[] = before.match(new RegExp(`^\\d+(?= +${call}\\()`, 'gm')) ?? [];
+      const when = threads.filter((thread) => thread === threads.at(-1)).length;
+      const inject = ['-e', `inject=${call}:error=${error}:when=${when}`];
+      const { path, output } = await trace(inject, platform);
+      expect(output).toMatch(/^opened;ERR_STORE_WRITE;(ERR_STORE_(WRITE|FAILED);){2}closed$/);
+      // Six writes were acknowledged. The seventh has committed if only its final flush failed.
+      const kept = platform === 'darwin' ? 7 : 6;
+      for (const found of [kept, kept + 1]) {
+        const reopened = await run(process.execPath, program, kind, path, 'reopen');
+        expect(reopened).toBe(`${found} ${found + 1}\n`);
+      }
+    },
+  );
 });
