@@ -3,11 +3,15 @@
  * leader therefore appends its configuration again, before any command. Going through the log keeps
  * every FSM identical, including those of Go servers and older releases.
  *
+ * Those append no such entry when they lead, and nothing marks a restored snapshot. So every new
+ * leader repeats a configuration unless its log shows that no restore has followed it.
+ *
  * The entry need not wait for a commit in this term (thesis §4.1), because it changes no quorum and
  * its predecessor is in a snapshot.
  */
 import type { Proposal } from '../input.ts';
 import { configurationProposal } from '../membership/configuration-entries.ts';
+import { isMoveUnfinished } from '../membership/moves.ts';
 import type { NodeState } from '../node-state.ts';
 
 /** Returns the entries that follow a leader's no-op. Call it before the no-op is appended. */
@@ -16,8 +20,12 @@ export function repeatedConfiguration(node: NodeState): Proposal[] {
   const { latest, latestIndex } = configurations;
   // Before protocol version 2, no FSM receives configurations.
   if (!config.fsmReceivesConfigurations || config.protocolVersion < 2) return [];
-  // Both leave an empty log. Nothing else marks their snapshot, which another leader may have sent.
-  if (terms.lastIndex > 0) return [];
+  if (terms.lastIndex >= snapshotIndex) {
+    // Both leave an empty log or a gap, so the log cannot be unbroken since the configuration.
+    if (latestIndex >= terms.firstContiguousIndex) return [];
+    // The next entry of the move follows anyway, and this one would close the move too early.
+    if (isMoveUnfinished(node)) return [];
+  }
   // The FSM has applied a snapshot's last entry. Index 1 is only a placeholder in a recovery.
   if (latestIndex === snapshotIndex && latestIndex > 1) return [];
   return [configurationProposal(latest, node.self, false)];

@@ -91,6 +91,25 @@ describe.each([StoringFSM, BatchingFSM])('a %o', (FSM) => {
     await nodes.close();
   });
 
+  it.each([
+    ['while the restored snapshot is the latest', false],
+    ['after a later snapshot', true],
+  ])('receives the members once from a later leader %s', async (_, takesSnapshot) => {
+    // Like a Go leader, one with this FSM appends no configuration after a restore.
+    const { nodes, time, leader } = await startWithLeader(1, { fsm: new ListFSM() });
+    await time.result(leader.raft.restore(...backup()));
+    await time.result(leader.raft.apply(utf8('x')));
+    if (takesSnapshot) await time.result(leader.raft.snapshot());
+    for (const command of ['y', 'z']) {
+      await time.result(leader.stop());
+      leader.prepareRestart(new FSM());
+      await time.result(leader.start());
+      await time.result((await nodes.leader()).raft.apply(utf8(command)));
+    }
+    expect(leader.applied).toEqual(['members old', 'x', `members ${leader.id}`, 'y', 'z']);
+    await nodes.close();
+  });
+
   it('receives nothing after an ordinary election', async () => {
     const { nodes, time, all, leader, members } = await startThree();
     await time.result(leader.stop());
