@@ -88,8 +88,8 @@ export interface ConfigurationStore extends FSM {
   /**
    * Receives a committed configuration, in log order with the commands. As in Go, a
    * {@link BatchingFSM} gets it in `applyBatch` instead. Unlike in Go, the current configuration
-   * follows every `raft.restore()` and `recoverCluster`, so it may equal the previous one. Go:
-   * `ConfigurationStore.StoreConfiguration`.
+   * follows every `raft.restore()` and `recoverCluster`, and the election of a leader that has
+   * compacted it away, so it may equal the previous one. Go: `ConfigurationStore.StoreConfiguration`.
    *
    * @param index the configuration's log index, starting at 1
    * @param configuration the membership as of that index
