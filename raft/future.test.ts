@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Configuration } from './configuration.ts';
-import { EntryFuture, KnownConfiguration, SettableFuture } from './future.ts';
+import { ErrRaftShutdown } from './errors.ts';
+import { EntryFuture, KnownConfiguration, ProposalFuture, SettableFuture } from './future.ts';
 
 let failure: Error;
 beforeEach(() => {
@@ -136,4 +137,15 @@ describe('KnownConfiguration', () => {
     expect(future.configuration()).toBe(configuration);
     expect([future.index(), await future.error()]).toEqual([5, null]);
   });
+});
+
+it("puts each proposal's own outcome on its error", async () => {
+  for (const shared of [ErrRaftShutdown, failure]) {
+    const [queued, appended] = [new ProposalFuture(), new ProposalFuture()];
+    queued.rejected(shared);
+    appended.lost(shared);
+    const errors = await Promise.all([queued.error(), appended.catch((error: unknown) => error)]);
+    expect(errors.map((error) => Object(error).outcome)).toEqual(['not-applied', 'unknown']);
+  }
+  expect(ErrRaftShutdown.outcome).toBeUndefined();
 });
