@@ -1,5 +1,6 @@
 import type {
   ApplyFuture,
+  ApplyOutcome,
   Future,
   LeaderInfo,
   MaybePromise,
@@ -9,13 +10,47 @@ import type {
 import type { Seeds } from './local-server.ts';
 import type { JoinOptions } from './membership/join.ts';
 
+/** The second argument of a handler in {@link ClusterOptions.calls}. */
+export interface CallContext {
+  /**
+   * Aborted when the caller gives up, the leadership ends, a restore begins, the node shuts down, or
+   * the handler has returned. Pass it to {@link ClusterMember.apply}.
+   */
+  readonly signal: AbortSignal;
+}
+
+// With any return type but `void`, a handler that uses the cluster would make its type circular.
+/** The type of {@link ClusterOptions.calls}: each takes one argument, and may return a promise. */
+export type CallHandlers = Record<string, (argument: never, context: CallContext) => void>;
+
+/** What follows the name in {@link ClusterMember.call}: the handler's argument, and a timeout. */
+export type CallArguments<Handler> = Handler extends (
+  argument: infer Argument,
+  context: CallContext,
+) => void
+  ? undefined extends Argument
+    ? [argument?: Argument, timeout?: Timeout]
+    : [argument: Argument, timeout?: Timeout]
+  : never;
+
+/** The pending result of {@link ClusterMember.call}. */
+export interface CallFuture<Result> extends Future<Result> {
+  /** Reports whether the handler has run. Throws if the future is still pending. */
+  outcome(): ApplyOutcome;
+}
+
 /** Options for {@link serveCluster}. */
-export interface ClusterOptions<Meta> {
+export interface ClusterOptions<Meta, Calls = object> {
   /**
    * What this server tells the others about itself, such as its HTTP address: a plain object of at
    * most 4 KiB as MessagePack. It is copied, and never stored or replicated. Default: `{}`.
    */
   readonly meta?: Meta | undefined;
+  /**
+   * The handlers for {@link ClusterMember.call}, by name. They run on the leader, so pass the same
+   * ones on every server. Default: none.
+   */
+  readonly calls?: Calls | undefined;
 }
 
 /** What {@link ClusterMember.leader} and {@link ClusterMember.members} add to a server. */
@@ -30,9 +65,10 @@ export interface WithMeta<Meta> {
  * no limit. An invalid argument throws `ERR_INVALID_ARGUMENT`. No Go equivalent.
  *
  * @typeParam Meta the type of {@link ClusterOptions.meta}. Nothing checks that the others' matches
+ * @typeParam Calls the type of {@link ClusterOptions.calls}. The same goes for the leader's
  * @experimental
  */
-export interface ClusterMember<Meta = Record<string, unknown>> {
+export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
   /**
    * Creates a cluster with this server as its only voter, once every seed confirms that it is empty.
    * Call it once, on one server, when an operator asks for it. If every start called it, servers
@@ -69,7 +105,7 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
    *
    * @param timeout default: 10,000
    * @returns a future for a MessagePack copy of the FSM's response, even on the leader. A returned
-   *   `Error`, like a failure's `cause`, keeps only its name, message and code. Errors, by `outcome()`:
+   *   `Error`, like a failure's `cause`, keeps only its name, message and code. Errors, by `error.outcome`:
    * - not applied: `ERR_NOT_APPLIED` (see its `cause`), `ERR_COMMAND_TOO_LARGE`,
    *   `ERR_INVALID_COMMAND`
    * - unknown: `ERR_OUTCOME_UNKNOWN`
@@ -77,6 +113,23 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
    *   would make the leader hold more than 1 GiB of responses for its followers
    */
   apply(command: Uint8Array | null, timeout?: Timeout): ApplyFuture;
+
+  /**
+   * Runs a handler of {@link ClusterOptions.calls} on the leader, at most once, and only when the
+   * leader's FSM has caught up in its term. It waits and retries as {@link ClusterMember.apply} does.
+   * The argument and the result are MessagePack copies, even on the leader. The timeout follows the
+   * argument, and is 10,000 by default.
+   *
+   * @returns a future for the handler's result. Errors, by `error.outcome`:
+   * - not applied: `ERR_NOT_APPLIED`, whose `cause` is `ERR_UNKNOWN_REQUEST` if the leader has no such
+   *   handler; `ERR_INVALID_COMMAND` or `ERR_COMMAND_TOO_LARGE` for the argument
+   * - unknown: `ERR_OUTCOME_UNKNOWN`, or the error of an `apply` that the handler did not catch
+   * - applied: what the handler threw, with its name, message and code; `ERR_NOT_CLONEABLE`
+   */
+  call<Name extends keyof Calls & string>(
+    name: Name,
+    ...rest: CallArguments<Calls[Name]>
+  ): CallFuture<Calls[Name] extends (...all: never) => infer Result ? Awaited<Result> : never>;
 
   /**
    * Waits until the local FSM has every write that was acknowledged before this call, which makes
@@ -112,14 +165,14 @@ export interface ClusterMember<Meta = Record<string, unknown>> {
 
   /**
    * Starts `job` in each term that this server leads, once the FSM has applied every earlier entry.
-   * Its signal is aborted when the leadership ends, the node shuts down, or a restore replaces the
-   * state, after which it starts again. The next run waits until it has returned. Separate calls are
+   * Its signal is aborted when the leadership ends, the node shuts down, or a restore begins, after
+   * which it starts again. A job that throws is logged and started again, after a delay that doubles
+   * from 0.1 to 10 seconds. The next run waits until the last has returned. Separate calls are
    * independent. **It is not a lock:** a deposed leader's job can still be running when its
    * successor's starts.
    *
-   * @returns the job's result or error, if it finished without being aborted; it then does not run
-   *   again. An error counts only once a barrier shows that this server still leads. Resolves to
-   *   `undefined` once the node shuts down and the job has returned
+   * @returns the job's result, if it returned without being aborted; it then does not run again.
+   *   Resolves to `undefined` once the node shuts down and the job has returned. Never rejects
    */
   whileLeader<T>(job: (signal: AbortSignal) => MaybePromise<T>): Promise<T | undefined>;
 

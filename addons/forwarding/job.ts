@@ -4,11 +4,11 @@ import type { MaybePromise } from '../../index.ts';
 import { invalidArgument, throwInvalid } from '../../internal/checks.ts';
 
 /** Throws `ERR_INVALID_ARGUMENT` unless calling `job` runs it. */
-export function assertJob(job: unknown): void {
-  if (typeof job !== 'function') throwInvalid('job', 'a function', job);
+export function assertJob(job: unknown, name = 'job'): void {
+  if (typeof job !== 'function') throwInvalid(name, 'a function', job);
   // Calling a generator function runs none of its body, yet the job would count as done.
   if (/GeneratorFunction$/.test(Object(job)[Symbol.toStringTag] ?? '')) {
-    throw invalidArgument('job must be a plain or async function, got a generator function');
+    throw invalidArgument(`${name} must be a plain or async function, got a generator function`);
   }
 }
 

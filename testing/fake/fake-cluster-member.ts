@@ -1,29 +1,49 @@
-import type { ClusterMember, ClusterOptions } from '../../addons/cluster/cluster-member.ts';
-import { copyFailure, copyResponse } from '../../addons/cluster/forwarding/responses.ts';
-import { whileLeader } from '../../addons/cluster/forwarding/while-leader.ts';
+import type {
+  CallHandlers,
+  ClusterMember,
+  ClusterOptions,
+} from '../../addons/cluster/cluster-member.ts';
+import {
+  CallRun,
+  encodeCall,
+  type Handlers,
+  passOnThrown,
+  readHandlers,
+} from '../../addons/cluster/forwarding/call-run.ts';
+import {
+  copyFailure,
+  copyResponse,
+  decodeResponse,
+} from '../../addons/cluster/forwarding/responses.ts';
+import { LeaderJobs } from '../../addons/cluster/forwarding/while-leader.ts';
 import { Write } from '../../addons/cluster/forwarding/write.ts';
 import { decodeMeta, encodeMeta } from '../../addons/cluster/meta.ts';
 import { readTimeout } from '../../addons/forwarding/call-timeout.ts';
 import { assertJob } from '../../addons/forwarding/job.ts';
+import { watchLeader } from '../../addons/forwarding/leader.ts';
 import { abortedBy } from '../../internal/abort.ts';
 import { assertOptions, throwInvalid } from '../../internal/checks.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { runMicrotask } from '../../internal/time/microtask.ts';
+import { isError } from '../../internal/type-guards.ts';
 import { assertBytes, assertString, oneOf } from '../../internal/validators.ts';
+import * as errors from '../../raft/call-errors.ts';
 import { type ServerID, votersOf } from '../../raft/configuration.ts';
 import { asError, ErrCantBootstrap, ErrRaftShutdown } from '../../raft/errors.ts';
 import { futureOf, rejectedFuture } from '../../raft/future.ts';
 import { RaftState } from '../../raft/state.ts';
-import { parseTimeout, type Timeout } from '../../raft/timeout.ts';
+import { abortOnSignal, parseTimeout, type Timeout } from '../../raft/timeout.ts';
+import { commandSizeError } from '../../raft/validate-command.ts';
 import { FakeRaft } from './fake-raft.ts';
 
 const readFault = oneOf('refused', 'request-lost', 'response-lost');
 
 /**
  * A test double for code that uses a `ClusterMember`. It follows the role and the configuration of
- * a {@link FakeRaft}, whose FSM also receives the commands of a follower. Instead of waiting for a
+ * a {@link FakeRaft}, whose FSM also receives the commands of a follower. Its own handlers answer its
+ * calls, whoever leads. Instead of waiting for a
  * leader, a call fails at once, as it would at its timeout. `join` succeeds, and `init` fails.
  *
  * @example
@@ -41,20 +61,41 @@ const readFault = oneOf('refused', 'request-lost', 'response-lost');
  *
  * @experimental
  */
-export class FakeClusterMember<Meta extends object = Record<string, unknown>>
-  implements ClusterMember<Meta>
+export class FakeClusterMember<
+  Meta extends object = Record<string, unknown>,
+  Calls extends CallHandlers = CallHandlers,
+> implements ClusterMember<Meta, Calls>
 {
   readonly #raft: FakeRaft;
   readonly #metas = new Map<ServerID, Uint8Array | null>();
   readonly #faults: ReturnType<typeof readFault>[] = [];
   readonly #closing = new AbortController();
+  readonly #jobs: LeaderJobs;
+  readonly #handlers: Handlers;
+  readonly #runs = new Set<CallRun>();
+  readonly #callFaults: ReturnType<typeof readFault>[] = [];
+  /** Shows that the FSM has caught up with the current leader or restore. */
+  #barrier: Promise<unknown> | null = null;
   #hasLeft = false;
 
   /** Takes the same options as `serveCluster`. */
-  constructor(raft: FakeRaft, options: ClusterOptions<Meta> = {}) {
+  constructor(raft: FakeRaft, options: ClusterOptions<Meta, Calls> = {}) {
     if (!(raft instanceof FakeRaft)) throwInvalid('raft', 'a FakeRaft', raft);
     this.#raft = raft;
-    this.#metas.set(raft.self.id, encodeMeta(assertOptions('options', options, ['meta']).meta));
+    const { meta, calls } = assertOptions('options', options, ['meta', 'calls']);
+    this.#metas.set(raft.self.id, encodeMeta(meta));
+    this.#handlers = readHandlers(calls);
+    const abortRuns = (reason: Error): void => {
+      this.#barrier = null;
+      for (const run of this.#runs) run.abort(reason);
+    };
+    const lost = () =>
+      raft.state() === RaftState.Shutdown ? ErrRaftShutdown : new errors.ErrLeadershipLost();
+    watchLeader(raft, () => abortRuns(lost()));
+    raft.onUserRestore(() => abortRuns(new errors.ErrAbortedByRestore()));
+    this.#closing.signal.addEventListener('abort', () => abortRuns(ErrRaftShutdown));
+    const host = { clock: systemClock, logger: silentLogger, closing: this.#closing.signal };
+    this.#jobs = new LeaderJobs(raft, raft, { ...host, id: raft.self.id });
     const observe = (): undefined => {
       if (raft.state() === RaftState.Shutdown) this.#closing.abort(ErrRaftShutdown);
     };
@@ -73,6 +114,11 @@ export class FakeClusterMember<Meta extends object = Record<string, unknown>>
    */
   failNextApply(fault: 'refused' | 'request-lost' | 'response-lost'): void {
     this.#faults.push(readFault('fault', fault));
+  }
+
+  /** Like {@link failNextApply}, for the next calls. Only after `response-lost` has the handler run. */
+  failNextCall(fault: 'refused' | 'request-lost' | 'response-lost'): void {
+    this.#callFaults.push(readFault('fault', fault));
   }
 
   readonly init: ClusterMember['init'] = () => rejectedFuture(ErrCantBootstrap);
@@ -107,6 +153,48 @@ export class FakeClusterMember<Meta extends object = Record<string, unknown>>
     return write;
   };
 
+  readonly call = ((name: string, argument?: unknown, timeout?: Timeout) => {
+    const encoded = encodeCall(name, argument);
+    const command = isError(encoded) ? null : encoded.slice();
+    const call = new Write(systemClock, null, true);
+    const refusal = isError(encoded)
+      ? encoded
+      : (commandSizeError(encoded.length) ?? this.#refusal(timeout, true));
+    const fault = refusal === null ? this.#callFaults.shift() : undefined;
+    const lost = () => new RaftError('ERR_CONNECTION_LOST', `injected fault: ${fault}`);
+    if (fault === 'request-lost') call.learn('unknown');
+    if (refusal !== null || fault === 'refused' || fault === 'request-lost') {
+      call.fail(refusal ?? lost());
+      return call;
+    }
+    const run = new CallRun(0, ({ outcome, response, error }) => {
+      this.#runs.delete(run);
+      if (fault !== undefined) return call.fail(lost());
+      call.learn(outcome);
+      if (error === null) return call.succeed(decodeResponse(response));
+      return passOnThrown(call, outcome, error) || call.fail(error);
+    });
+    const giveUp = (error: Error): void => {
+      call.fail(error);
+      run.abort(new RaftError('ERR_ABORTED', 'the caller has given up'));
+    };
+    const { timeoutMs, signal } = parseTimeout(readTimeout(timeout));
+    const expire = () =>
+      giveUp(new RaftError('ERR_TIMEOUT', `it took longer than ${timeoutMs} ms`));
+    const timer = timeoutMs > 0 ? systemClock.setTimer(timeoutMs, expire) : null;
+    call.whenSettled(() => timer?.cancel());
+    abortOnSignal(signal, call, giveUp);
+    void this.#whenCaughtUp(() => {
+      const refusal = this.#refusal(0, true);
+      if (refusal !== null) call.fail(refusal);
+      if (call.isSettled) return;
+      call.learn('unknown');
+      this.#runs.add(run);
+      void run.run(this.#handlers, command);
+    });
+    return call;
+  }) as ClusterMember<Meta, Calls>['call'];
+
   readonly readIndex: ClusterMember['readIndex'] = (timeout) =>
     this.#call(timeout, true, () => this.#raft.asLeader(() => this.#raft.readIndex(timeout)));
 
@@ -118,8 +206,7 @@ export class FakeClusterMember<Meta extends object = Record<string, unknown>>
 
   readonly whileLeader: ClusterMember['whileLeader'] = (job) => {
     assertJob(job);
-    const local = { clock: systemClock, logger: silentLogger, closing: this.#closing.signal };
-    return whileLeader(this.#raft, this.#raft, { ...local, id: this.#raft.self.id }, job);
+    return this.#jobs.whileLeader(job);
   };
 
   readonly leave: ClusterMember['leave'] = (timeout) => {
@@ -134,6 +221,14 @@ export class FakeClusterMember<Meta extends object = Record<string, unknown>>
       this.#hasLeft = true;
     });
   };
+
+  async #whenCaughtUp(start: () => void): Promise<void> {
+    const raft = this.#raft;
+    this.#barrier ??= raft.asLeader(() => raft.barrier()).error();
+    const barrier = this.#barrier;
+    await barrier;
+    return barrier === this.#barrier ? start() : this.#whenCaughtUp(start);
+  }
 
   #withMeta<Server extends { readonly id: ServerID }>(server: Server) {
     return { ...server, meta: decodeMeta<Meta>(this.#metas.get(server.id)) };

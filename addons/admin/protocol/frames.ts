@@ -31,6 +31,18 @@ export class MultipartResult {
 }
 
 /**
+ * A result whose parts are sent as they become ready. Its request stops counting toward the
+ * connection's limits, so the handler must bound its own work.
+ */
+export class StreamedResult {
+  readonly parts: AsyncIterable<{ readonly body: unknown; readonly isLast: boolean }>;
+
+  constructor(parts: StreamedResult['parts']) {
+    this.parts = parts;
+  }
+}
+
+/**
  * A byte string that is sent without being copied or joined. Do not modify its chunks. A server
  * frees the chunks of a result once they are sent, so nothing else may refer to those.
  */

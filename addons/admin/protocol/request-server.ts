@@ -1,3 +1,4 @@
+import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { rateLimitLogs } from '../../../internal/log/rate-limit.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -23,6 +24,7 @@ import {
   PROTOCOL_VERSION,
   type ReceivedFrame,
   ResponseKind,
+  StreamedResult,
   truncateErrorText,
 } from './frames.ts';
 
@@ -100,6 +102,8 @@ class InboundConnection implements StreamHandler, LimitedConnection {
   #hasWritten = false;
   /** True while the client is not reading responses. */
   #isCongested = false;
+  /** Wakes the streamed results that wait for the client to read. */
+  #writable: Deferred<void> | null = null;
   /** True while further requests are deferred to the next event loop iteration. */
   #isYielding = false;
   #isPaused = false;
@@ -130,6 +134,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
   destroy(): void {
     this.#isClosed = true;
     this.#progressTimer?.cancel();
+    this.#writable?.resolve();
     this.#stream.destroy();
     this.#limits.remove(this.#usage);
   }
@@ -153,6 +158,8 @@ class InboundConnection implements StreamHandler, LimitedConnection {
 
   drained(): void {
     this.#isCongested = false;
+    this.#writable?.resolve();
+    this.#writable = null;
     this.#updateFlowControl();
   }
 
@@ -251,12 +258,14 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     this.#inFlight += 1;
     const costBytes = sizeBytes + (Array.isArray(body) ? body.length * ITEM_OVERHEAD_BYTES : 0);
     this.#inFlightBytes += costBytes;
-    let response: Uint8Array[];
+    let response: Uint8Array[] = [];
     try {
       const result = await (rejection === undefined
         ? this.#options.handle(kind, body, this.#stream)
         : Promise.reject(rejection));
-      response = encodeResult(id, result);
+      if (result instanceof StreamedResult)
+        this.#writeParts(id, result).catch(() => this.destroy());
+      else response = encodeResult(id, result);
     } catch (thrown) {
       const error = asError(thrown);
       const failure = {
@@ -268,6 +277,17 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     this.#inFlight -= 1;
     this.#inFlightBytes -= costBytes;
     if (!this.#isClosed) this.#write(...response);
+  }
+
+  async #writeParts(id: number, { parts }: StreamedResult): Promise<void> {
+    for await (const { body, isLast } of parts) {
+      while (this.#isCongested && !this.#isClosed) {
+        this.#writable ??= newDeferred();
+        await this.#writable.promise;
+      }
+      const kind = isLast ? ResponseKind.Result : ResponseKind.Part;
+      if (!this.#isClosed) this.#write(...encodeChunks({ id, kind, body }));
+    }
   }
 
   #write(...frames: Uint8Array[]): void {
@@ -283,6 +303,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
   #end(): void {
     this.#isClosed = true;
     this.#progressTimer?.cancel();
+    this.#writable?.resolve();
     this.#stream.end();
     void this.#stream.closed.then(() => this.#limits.remove(this.#usage));
   }

@@ -1,4 +1,4 @@
-/** The bodies of an `APPLY` request and of its response; see `docs/maintainers/formats.md`. */
+/** The bodies of an `APPLY` or `CALL` request and of its response; see `docs/maintainers/formats.md`. */
 
 import type { ApplyOutcome } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -28,10 +28,21 @@ type Field = Uint8Array | null;
 /** What became of one command. */
 export interface CommandResult {
   readonly outcome: ApplyOutcome;
+  /** For a call, its position in the batch. */
   readonly index: number;
   /** See `encodeResponse`. */
   readonly response: Uint8Array | null;
   readonly error: Error | null;
+}
+
+/** Returns the result of a command that the leader has refused. */
+export function refused(error: Error, index = 0): CommandResult {
+  return { outcome: 'not-applied', index, response: null, error };
+}
+
+/** Returns the total size of the responses. */
+export function responseBytes(results: readonly CommandResult[]): number {
+  return results.reduce((sum, { response }) => sum + (response?.length ?? 0), 0);
 }
 
 /** Returns the size of the largest batch that a leader may receive, with its frame. */
@@ -108,7 +119,8 @@ export function encodeResults(results: readonly CommandResult[]): MultipartResul
   return new MultipartResult(parts);
 }
 
-function decodeResult(fields: unknown): CommandResult {
+/** Reverses {@link encodeResults} for one result. */
+export function decodeResult(fields: unknown): CommandResult {
   const [first, second, ...failure]: unknown[] = Array.isArray(fields) ? fields : [];
   const index = assertIndex('index', first);
   if (failure.length === 0) {

@@ -1,8 +1,10 @@
 import type { LeaderInfo, ServerAddress } from '../../../index.ts';
 import { onAbort } from '../../../internal/abort.ts';
 import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { MAX_TIMER_DELAY_MS } from '../../../internal/time/clock.ts';
-import { asError } from '../../../raft/internal.ts';
+import { assertArray } from '../../../internal/validators.ts';
+import { asError, hasCode } from '../../../raft/internal.ts';
 import { RequestClient } from '../../admin/protocol/request-client.ts';
 import { DialError } from '../../admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../../admin/requests/bodies.ts';
@@ -10,9 +12,19 @@ import type { AdminRequest } from '../../admin/requests/request.ts';
 import { withLivenessCheck } from '../../forwarding/leader.ts';
 import { detectingUnsupported, isUnknownRequest, UnsupportedServerError } from '../call-once.ts';
 import { addresseeOf, dialAddress, type LocalServer } from '../local-server.ts';
-import { type Addressee, APPLY, HELLO, META, READ_INDEX, REQUEST_TIMEOUT_MS } from '../requests.ts';
+import {
+  type Addressee,
+  APPLY,
+  CALL,
+  CANCEL,
+  HELLO,
+  META,
+  READ_INDEX,
+  REQUEST_TIMEOUT_MS,
+} from '../requests.ts';
 import {
   type CommandResult,
+  decodeResult,
   decodeResults,
   encodeBatch,
   MAX_BATCH_COMMANDS,
@@ -40,7 +52,10 @@ export class LeaderLink {
   #meta: Promise<Uint8Array | null> | null = null;
   /** True once this leader has answered a greeting in this term, over any link. */
   #isSupported: boolean;
+  #acceptsCalls: Promise<void> | null = null;
   #batches = 0;
+  /** The unanswered batches of commands and of calls. */
+  #requests = 0;
   #idle: Deferred<void> | null = null;
 
   /** @param previous the link before this one, if any */
@@ -73,7 +88,12 @@ export class LeaderLink {
     return this.#closed.promise;
   }
 
-  /** The number of batches that await a response. */
+  /** True while a write or a call awaits its response. */
+  get isBusy(): boolean {
+    return this.#requests > 0;
+  }
+
+  /** The number of batches of commands that await a response. */
   get batches(): number {
     return this.#batches;
   }
@@ -98,19 +118,45 @@ export class LeaderLink {
   async apply(commands: readonly (Uint8Array | null)[]): Promise<CommandResult[]> {
     const body = encodeBatch(this.#addressee, commands);
     this.#batches += 1;
-    if (this.#batches === 1) this.#checkLivenessUntilIdle();
     try {
       // Commands may take as long as their callers allow, while the leader answers the pings.
-      const parts = await this.#client.call(this.#address, APPLY.kind, body, MAX_TIMER_DELAY_MS);
-      return decodeResults(parts, commands.length);
-    } catch (error) {
-      this.retire(asError(error));
-      throw error;
+      const sent = this.#client.call(this.#address, APPLY.kind, body, MAX_TIMER_DELAY_MS);
+      return await this.#track(sent, (parts) => decodeResults(parts, commands.length));
     } finally {
       this.#batches -= 1;
-      if (this.#batches === 0) this.#idle?.resolve();
-      this.#closeIfDone();
     }
+  }
+
+  /** Resolves if the leader knows calls. An older one would close the connection on a large batch. */
+  greetForCalls(): Promise<void> {
+    this.#acceptsCalls ??= this.greeted
+      .then(() => this.#untilRetired(this.cancel([])))
+      .catch((error: unknown) => {
+        if (!hasCode(error, 'ERR_UNKNOWN_REQUEST')) this.#acceptsCalls = null;
+        if (this.#acceptsCalls === null) throw error;
+        const text = `the leader ${this.leader.id} runs a release of quorate without calls`;
+        throw new RaftError('ERR_UNKNOWN_REQUEST', text);
+      });
+    return this.#acceptsCalls;
+  }
+
+  /** Sends calls, whose IDs count up from `firstID`. Resolves after the last results. */
+  call(
+    firstID: number,
+    calls: (Uint8Array | null)[],
+    receive: (results: CommandResult[]) => void,
+  ): Promise<void> {
+    const head = encodeBody({ ...addresseeOf(this.#local, this.leader), firstID });
+    const read = (part: unknown) => receive(assertArray('results', part).map(decodeResult));
+    return this.#track(
+      this.#client.stream(this.#address, CALL.kind, encodeBatch(head, calls), read),
+      read,
+    );
+  }
+
+  /** Tells the leader that these calls' callers have given up. */
+  async cancel(ids: readonly number[]): Promise<void> {
+    await this.#client.call(this.#address, CANCEL.kind, encodeBody(ids), REQUEST_TIMEOUT_MS);
   }
 
   /** Asks for a read index. */
@@ -179,6 +225,22 @@ export class LeaderLink {
     });
   }
 
+  /** Keeps the connection open and checked until `request` has been answered. */
+  async #track<T>(request: Promise<unknown>, read: (body: unknown) => T): Promise<T> {
+    this.#requests += 1;
+    if (this.#requests === 1) this.#checkLivenessUntilIdle();
+    try {
+      return read(await request);
+    } catch (error) {
+      if (!hasCode(error, 'ERR_NOT_LEADER')) this.retire(asError(error));
+      throw error;
+    } finally {
+      this.#requests -= 1;
+      if (this.#requests === 0) this.#idle?.resolve();
+      this.#closeIfDone();
+    }
+  }
+
   #checkLivenessUntilIdle(): void {
     const idle = newDeferred<void>();
     this.#idle = idle;
@@ -191,6 +253,6 @@ export class LeaderLink {
 
   #closeIfDone(): void {
     const { aborted, reason } = this.#retired.signal;
-    if (aborted && this.#batches === 0) void this.close(reason);
+    if (aborted && !this.isBusy) void this.close(reason);
   }
 }

@@ -9,8 +9,8 @@ const NO_LEADER = 'no leader is known';
 
 /** Decides where this server's calls go. */
 export class LeaderRoute {
-  /** Called when the node learns of a leader. */
-  onLeader: () => void = () => {};
+  /** Each is called when the node learns of a leader. */
+  readonly onLeader: (() => void)[] = [];
   readonly #local: LocalServer;
   /** The current link, and the retired ones that still await writes. */
   readonly #links = new Set<LeaderLink>();
@@ -24,7 +24,7 @@ export class LeaderRoute {
       this.#retire();
       if (leader === null) return;
       this.#lastLeader = leader;
-      this.onLeader();
+      for (const listener of this.onLeader) listener();
     });
   }
 
@@ -38,9 +38,9 @@ export class LeaderRoute {
     return this.#lastLeader.id === this.#local.id;
   }
 
-  /** True while a forwarded write awaits its response. */
+  /** True while a forwarded write or call awaits its response. */
   get isBusy(): boolean {
-    return [...this.#links].some(({ batches }) => batches > 0);
+    return [...this.#links].some(({ isBusy }) => isBusy);
   }
 
   /** Returns the link to the leader, or `null` if this server leads. Throws if there is neither. */

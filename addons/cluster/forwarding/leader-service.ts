@@ -14,7 +14,13 @@ import {
   READ_INDEX,
   readAddressee,
 } from '../requests.ts';
-import { type CommandResult, decodeBatch, encodeResults, maxBatchBytes } from './batch-format.ts';
+import {
+  type CommandResult,
+  decodeBatch,
+  encodeResults,
+  maxBatchBytes,
+  refused,
+} from './batch-format.ts';
 import { drain } from './drain.ts';
 import { encodeResponse } from './responses.ts';
 
@@ -22,11 +28,7 @@ import { encodeResponse } from './responses.ts';
  * A last resort, since it drops the responses of applied commands. Followers normally stay far below
  * it; see `ResponseWindow`.
  */
-const MAX_HELD_BYTES = 1024 * 1024 * 1024;
-
-function refused(error: Error): CommandResult {
-  return { outcome: 'not-applied', index: 0, response: null, error };
-}
+export const MAX_HELD_BYTES = 1024 * 1024 * 1024;
 
 function resultOf(future: ApplyFuture, error: Error | null, roomBytes: number): CommandResult {
   const index = future.index();

@@ -16,7 +16,7 @@ export const MAX_ENCODED_BYTES = MAX_RESPONSE_BYTES - 4096;
 /** A string of this length is certainly within the size limit. */
 const SHORT_TEXT_LENGTH = 1024;
 /** Tags carry the values that plain MessagePack cannot. */
-const TAGGED = { ...COMMAND_LIMITS, hasTags: true };
+export const TAGGED = { ...COMMAND_LIMITS, hasTags: true };
 
 /** Returns `[value]`, or the `[name, message, code]` of an error. */
 function toArray(response: unknown): unknown[] {

@@ -5,6 +5,7 @@ import {
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState, silentLogger } from '../../../index.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
+import { STATUS } from '../../admin/requests/status.ts';
 
 function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
@@ -24,6 +25,14 @@ async function startJob(sim: SimulatedCluster, server: RunningServer, work = abo
 async function transfer(sim: SimulatedCluster, from: RunningServer, to: RunningServer) {
   await sim.call(from, () => from.raft.leadershipTransferToServer(to.id, to.address));
   await sim.run(100);
+}
+
+function backUp(sim: SimulatedCluster, server: RunningServer) {
+  return sim.call(server, async () => {
+    const taken = server.raft.snapshot();
+    await taken;
+    return taken.open();
+  });
 }
 
 it('runs every job in each term that its server leads, until the node shuts down', async () => {
@@ -51,11 +60,7 @@ it('starts again from the state that a restore has left', async () => {
   const sim = new SimulatedCluster();
   const { a } = await sim.three();
   await sim.call(a, () => a.apply('kept'));
-  const backup = await sim.call(a, async () => {
-    const taken = a.raft.snapshot();
-    await taken;
-    return taken.open();
-  });
+  const backup = await backUp(sim, a);
   await sim.call(a, () => a.apply('discarded'));
   const seen: string[] = [];
   const { states } = await startJob(sim, a, (signal) => {
@@ -150,14 +155,90 @@ it('runs again if a transfer made a call of the job fail', async () => {
   expect(runs.map((signal) => signal.aborted)).toEqual([true, false]);
 });
 
-it('settles as a job that ends by itself does, and aborts what it left running', async () => {
+it('resolves with what a job returns, and aborts what it left running', async () => {
   const sim = new SimulatedCluster();
   const a = await sim.found('a');
   const signal = await sim.call(a, () => a.cluster.whileLeader((given) => given));
   expect(signal?.aborted).toBe(true);
-  const error = new Error('a bug');
-  const failing = () => a.cluster.whileLeader(() => Promise.reject(error));
-  await expect(sim.call(a, failing)).rejects.toBe(error);
   expect(() => a.cluster.whileLeader(Promise.resolve() as never)).toThrow('must be a function');
   expect(() => a.cluster.whileLeader(async function* () {})).toThrow('generator');
+});
+
+it('runs again if a transfer that failed made a call of the job fail', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b, c } = await sim.three();
+  const { runs } = await startJob(sim, a, async () => {
+    for (;;) await a.raft.apply(new Uint8Array(1));
+  });
+  await sim.run(30);
+  sim.cut([c], [a, b]);
+  await sim.begin(a, () => a.raft.leadershipTransferToServer('c', c.address));
+  await sim.until(() => runs.length === 2);
+  expect(runs.map((signal) => signal.aborted)).toEqual([true, false]);
+});
+
+it('restarts a job that throws after a growing delay, and reports it until it recovers', async () => {
+  const sim = new SimulatedCluster();
+  const error = vi.fn();
+  const a = await sim.found('a', { logger: { ...silentLogger, error, child: undefined } as never });
+  const startsMs: number[] = [];
+  await startJob(sim, a, (signal) => {
+    if (startsMs.push(sim.world.scheduler.nowMs) < 10) throw new Error('a bug');
+    return aborted(signal);
+  });
+  await sim.until(() => startsMs.length === 10);
+  const tenths = startsMs.slice(1).map((ms, at) => Math.floor((ms - (startsMs[at] ?? 0)) / 100));
+  expect(tenths).toEqual([1, 2, 4, 8, 16, 32, 64, 100, 100]);
+  expect(JSON.stringify(error.mock.calls).match(/job failed/g)).toHaveLength(9);
+  const reported = async () => (await sim.request(a, STATUS, null)).jobFailure;
+  expect(await reported()).toEqual({ count: 9, detail: 'a bug' });
+  await sim.run(30_000);
+  expect(await reported()).toBeNull();
+});
+
+it('forgets the failures of a job when the leadership ends', async () => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three();
+  const { runs } = await startJob(sim, a, () => Promise.reject(new Error('a bug')));
+  await sim.until(() => runs.length === 8);
+  await transfer(sim, a, b);
+  expect((await sim.request(a, STATUS, null)).jobFailure).toBeNull();
+  await transfer(sim, b, a);
+  expect(runs.length).toBeGreaterThan(8);
+});
+
+it('keeps what a job decides during a restore out of the restored state', async () => {
+  const sim = new SimulatedCluster();
+  const { a } = await sim.three();
+  await sim.call(a, () => a.apply('kept'));
+  const { meta, reader } = await backUp(sim, a);
+  const { runs } = await startJob(sim, a);
+  await sim.run(100);
+  const upload = newDeferred<void>();
+  async function* slowly() {
+    await upload.promise;
+    yield* reader;
+  }
+  const { result: restored } = await sim.begin(a, () => a.raft.restore(meta, slowly()));
+  await sim.run(100);
+  const { result: stale } = await sim.begin(a, () => a.apply('stale', runs[0]));
+  await sim.run(100);
+  expect(runs).toHaveLength(1);
+  await sim.begin(a, () => upload.resolve());
+  await sim.settle(restored);
+  await sim.until(() => runs.length === 2);
+  expect([stale.outcome(), a.fsm.applied]).toEqual(['not-applied', ['kept']]);
+});
+
+it('starts again after a restore that is refused', async () => {
+  const sim = new SimulatedCluster();
+  const { a } = await sim.three();
+  await sim.call(a, () => a.apply('x'));
+  const { meta, reader } = await backUp(sim, a);
+  const { states } = await startJob(sim, a);
+  await sim.run(100);
+  const restore = () => a.raft.restore({ ...meta, size: meta.size + 1 }, reader);
+  await expect(sim.call(a, restore)).rejects.toMatchObject({ code: 'ERR_SNAPSHOT_SIZE_MISMATCH' });
+  await sim.run(100);
+  expect(states()).toEqual(['ERR_ABORTED_BY_RESTORE', 'running']);
 });
