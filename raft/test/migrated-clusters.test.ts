@@ -1,18 +1,26 @@
 import { describe, expect, it } from 'vitest';
-import { voters } from '../../dev/fixtures/core.ts';
+import { server, voters } from '../../dev/fixtures/core.ts';
 import { CLUSTER } from '../../dev/fixtures/new-server.ts';
 import { Gate, ListFSM, TestCluster, TestNode } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { recoveredClusterID } from '../core/validate/cluster-id.ts';
 import { KEY_CURRENT_TERM } from '../ports/stable.ts';
 import { recoverCluster } from '../recover-cluster.ts';
 import { loadOrCreateServerID } from '../server-id.ts';
 
-/** Adds a server with a term and a snapshot, as an import leaves it. Each letter is a server ID. */
+/**
+ * Adds a server with a term and a snapshot, as an import leaves it. Each letter is a server ID. The
+ * nonvoter z never starts, which keeps the cluster from getting an ID.
+ */
 async function addImported(nodes: TestCluster, members: string, clusterID = '') {
   const node = nodes.add();
   await node.store.setUint64(KEY_CURRENT_TERM, 2);
-  const sink = await node.snaps.create(1, 100, 2, voters(...members), 1, node.transport, clusterID);
+  const { Nonvoter, Voter } = ServerSuffrage;
+  const servers = new Configuration(
+    [...members].map((id) => server(id, id === 'z' ? Nonvoter : Voter)),
+  );
+  const sink = await node.snaps.create(1, 100, 2, servers, 1, node.transport, clusterID);
   await sink.write(utf8('["imported"]'));
   await sink.close();
   return node;
@@ -47,7 +55,7 @@ describe('a join without cluster IDs', () => {
   it.each(['an abort', 'a leader restart'])('succeeds on a retry after %s', async (cause) => {
     const nodes = new TestCluster();
     const fsm = new GatedFSM();
-    const [a, b] = [await addImported(nodes, 'a'), nodes.add({ fsm })];
+    const [a, b] = [await addImported(nodes, 'az'), nodes.add({ fsm })];
     await b.start();
     await restart(nodes, a);
     await nodes.leader([a]);
@@ -69,7 +77,7 @@ describe('a join without cluster IDs', () => {
   it('succeeds on a retry after the entry that added a nonvoter was lost', async () => {
     const nodes = new TestCluster();
     const members: TestNode[] = [];
-    for (const _ of 'abc') members.push(await addImported(nodes, 'abc'));
+    for (const _ of 'abc') members.push(await addImported(nodes, 'abcz'));
     const d = nodes.add();
     for (const node of nodes.nodes) await restart(nodes, node);
     const first = await nodes.leader(members);
@@ -87,7 +95,7 @@ describe('a join without cluster IDs', () => {
   it("succeeds for a new server that has been waiting at a lost voter's address", async () => {
     const nodes = new TestCluster();
     const members: TestNode[] = [];
-    for (const _ of 'abc') members.push(await addImported(nodes, 'abc'));
+    for (const _ of 'abc') members.push(await addImported(nodes, 'abcz'));
     for (const node of members) await restart(nodes, node);
     const leader = await nodes.leader();
     const lost = members.find((node) => node !== leader) ?? leader;
@@ -110,7 +118,7 @@ describe('a join without cluster IDs', () => {
 
   it("refuses another cluster's server, whose indexes and terms match", async () => {
     const nodes = new TestCluster();
-    const [a, b] = [await addImported(nodes, 'a'), await addImported(nodes, 'bcd')];
+    const [a, b] = [await addImported(nodes, 'az'), await addImported(nodes, 'bcd')];
     for (const node of [a, b]) await restart(nodes, node);
     await nodes.leader([a]);
     const error = await nodes.time.error(a.raft.addVoter(b.id, b.address));
@@ -124,7 +132,7 @@ describe('a nonvoter that was down when it was added', () => {
   async function addedByFormerLeader(hasData: boolean) {
     const nodes = new TestCluster();
     const members: TestNode[] = [];
-    for (const _ of 'abc') members.push(await addImported(nodes, 'abc'));
+    for (const _ of 'abc') members.push(await addImported(nodes, 'abcz'));
     for (const node of members) await restart(nodes, node);
     const first = await nodes.leader();
     await nodes.time.result(first.raft.addNonvoter('d', 'd:1'));

@@ -55,6 +55,7 @@ const requests: RPCRequest[] = [
   new TimeoutNowRequest({ rpcHeader }),
   new TimeoutNowRequest({ rpcHeader: { ...rpcHeader, clusterID: bytes(5, 6) } }),
   new AppendEntriesRequest({ rpcHeader: { ...rpcHeader, clusterID: bytes(5, 6) }, term: 1 }),
+  new AppendEntriesRequest({ rpcHeader: { ...rpcHeader, needsClusterID: true }, term: 1 }),
   new AppendEntriesRequest({ rpcHeader, term: 1, restoring: true }),
   new RequestVoteRequest({ rpcHeader: { ...rpcHeader, knownServers: bytes(7) }, term: 1 }),
   new RequestPreVoteRequest({ rpcHeader: { ...rpcHeader, knownServers: bytes(7) }, term: 1 }),
