@@ -75,11 +75,13 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    * that all lost their data would silently begin again. `quorate init` does the same, with the
    * seeds of a waiting `join`.
    *
-   * @param seeds all the other servers that could belong to a cluster; each must be running
+   * @param seeds all the other servers that could belong to a cluster; each must be running. A
+   *   single server lists its own address
    * @param timeout default: 10,000
    * @returns a future. Errors: `ERR_CANT_BOOTSTRAP` if this server or a seed has data, `ERR_TIMEOUT`
    *   if a seed does not respond, `ERR_INVALID_ADDRESS` if a seed is malformed or its server
-   *   advertises another address, as behind a load balancer, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
+   *   advertises another address, as behind a load balancer, `ERR_INVALID_ARGUMENT` if there are no
+   *   seeds, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
    */
   init(seeds: Seeds, timeout?: Timeout): Future<void>;
 
@@ -182,7 +184,7 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    * next. It needs the same permission as a new server's join.
    *
    * @param timeout default: 10,000
-   * @returns a future. Errors: `ERR_NO_QUORUM` if this is the last voter or too few others respond,
+   * @returns a future. Errors: `ERR_NO_QUORUM` if this is the last voter or too few others are current,
    *   `ERR_UNSUPPORTED_PROTOCOL` if a Go server leads, `ERR_PERMISSION_DENIED`,
    *   `ERR_UNAUTHENTICATED`. After `ERR_TIMEOUT`, `ERR_ABORTED` or `ERR_RAFT_SHUTDOWN`, the removal
    *   may still commit
