@@ -40,7 +40,7 @@ function assertComplete({ raft }: LocalServer, roll: Roll): void {
 function hasHealed({ raft }: LocalServer, roll: Roll): boolean {
   const { configurationIndex, commitIndex } = raft.status();
   const { moves } = raft.access;
-  const isClosed = configurationIndex <= commitIndex && moves.unfinishedIndex() === 0;
+  const isClosed = configurationIndex <= commitIndex && moves.moveIndex() === 0;
   return isClosed && !moves.judge(roll).isNeeded;
 }
 
@@ -72,8 +72,7 @@ export function goneHandler(local: LocalServer, rollCall: RollCall): Handler {
         if (hasHealed(local, roll)) return;
         const ask = askingOnce(local, ended);
         const isLeaderless = raft.leaderWithID().address === '';
-        const hint =
-          isLeaderless && (await rollCall.call(await askAll(addresses, ask), ask, ended, gone));
+        const hint = isLeaderless && (await rollCall.announce(addresses, ask, ended, gone));
         throw new RaftError('ERR_NO_LEADER', hint || 'the election has not finished');
       },
     });

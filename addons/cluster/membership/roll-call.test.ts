@@ -125,7 +125,7 @@ describe('servers that kept their data', () => {
     const [a, , c] = servers;
     if (a === undefined || c === undefined) throw new Error('expected three servers');
     const index = a.raft.status().configurationIndex;
-    vi.spyOn(c.raft.access.moves, 'unfinishedIndex').mockReturnValueOnce(index);
+    vi.spyOn(c.raft.access.moves, 'moveIndex').mockReturnValueOnce(index);
     await (await joinAll([c], []))();
     await sim.run(100);
     expect(a.raft.status().configurationIndex).toBeGreaterThan(index);

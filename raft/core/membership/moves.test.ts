@@ -29,7 +29,7 @@ import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import { NO_MOVES } from '../quorum.ts';
 import { trackEntries, truncateLog } from './configuration-entries.ts';
-import { isMoveUnfinished, movesOf } from './moves.ts';
+import { moveIndexOf, movesOf } from './moves.ts';
 import { judgeRoll, offerRoll } from './roster.ts';
 
 const ABC = voters('a', 'b', 'c');
@@ -69,7 +69,7 @@ describe('a move under a leader', () => {
     const node = establishedLeader();
     change(node, 'c', { serverAddress: 'c:new', skipsChecks: true });
     commitWith(node, 'c', 3);
-    expect([node.commitIndex, isMoveUnfinished(node)]).toEqual([3, false]);
+    expect([node.commitIndex, moveIndexOf(node)]).toEqual([3, 0]);
   });
 
   it('forgets what the old address has acknowledged', () => {
@@ -94,7 +94,7 @@ describe('a move under a leader', () => {
     const node = movingC();
     drain(node, ackFrom(node, 'b', 3));
     const { latest, latestIndex } = node.configurations;
-    expect([latest, latestIndex, isMoveUnfinished(node)]).toEqual([moved('c'), 4, false]);
+    expect([latest, latestIndex, moveIndexOf(node)]).toEqual([moved('c'), 4, 0]);
   });
 
   it.each([
@@ -134,7 +134,7 @@ describe('a server that has stored a move', () => {
     const second = moved('b', moved('c'));
     trackEntries(node, [configurationEntry(2, 1, moved('c')), configurationEntry(3, 1, second)]);
     truncateLog(node, 3);
-    expect(isMoveUnfinished(node)).toBe(true);
+    expect(moveIndexOf(node)).toBe(node.configurations.latestIndex);
   });
 });
 

@@ -11,7 +11,7 @@
  */
 import type { Proposal } from '../input.ts';
 import { configurationProposal } from '../membership/configuration-entries.ts';
-import { isMoveUnfinished } from '../membership/moves.ts';
+import { moveIndexOf } from '../membership/moves.ts';
 import type { NodeState } from '../node-state.ts';
 
 /** Returns the entries that follow a leader's no-op. Call it before the no-op is appended. */
@@ -24,7 +24,7 @@ export function repeatedConfiguration(node: NodeState): Proposal[] {
     // Both leave an empty log or a gap, so the log cannot be unbroken since the configuration.
     if (latestIndex >= terms.firstContiguousIndex) return [];
     // The next entry of the move follows anyway, and this one would close the move too early.
-    if (isMoveUnfinished(node)) return [];
+    if (moveIndexOf(node) > 0) return [];
   }
   // The FSM has applied a snapshot's last entry. Index 1 is only a placeholder in a recovery.
   if (latestIndex === snapshotIndex && latestIndex > 1) return [];
