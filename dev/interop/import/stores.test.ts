@@ -191,7 +191,9 @@ it('prints progress from `quorate import` and exits with code 1 on corruption', 
   await goStores('fill', 'v2', from, '2000');
   const { stdout } = await node(QUORATE, 'import', from, to, '--store', 'wal');
   expect(await readdir(join(to, 'raft'))).toContain('log');
-  expect(stdout).toMatch(/raft-boltdb\n.*up to entry 1024\n.*log: 2000 entries.*\nok: /s);
+  expect(stdout).toMatch(
+    /raft-boltdb\n.*now at entry 1024\ncopied the log up to entry 2000\n.*log: 2000 entries.*\nok: /s,
+  );
   await truncate(join(from, 'raft.db'), 1 << 16);
   await expect(node(QUORATE, 'import', from, `${to}2`)).rejects.toMatchObject({ code: 1 });
 });
