@@ -1,3 +1,7 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { serveCluster } from '../../addons/cluster/index.ts';
 import { defaultConfig, newRaft, silentLogger } from '../../index.ts';
@@ -6,7 +10,10 @@ import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';
 import { MockFSM } from '../../testing/index.ts';
 import { newTCPTransport } from '../../transport/index.ts';
+import { codeBlocks } from '../documentation/code-blocks.ts';
+import { extractExamples, transpileExample } from '../documentation/programs.ts';
 import { GENEROUS_MS } from '../fixtures/real-world.ts';
+import { readText } from '../lint/source-tree.ts';
 import { closeClusters, makeCluster } from '../processes/cluster/steady-cluster.ts';
 
 afterEach(closeClusters);
@@ -45,4 +52,55 @@ it('forwards while a Go server follows, and says why it cannot while one leads',
   });
   await expect(b.cluster.readIndex(0)).rejects.toMatchObject(cause);
   await b.cluster.join([a.address], { nonvoter: true });
+});
+
+async function importRecipe() {
+  const page = 'docs/migration/mixed-clusters.md';
+  const examples = extractExamples(codeBlocks(page, readText(page)));
+  const [code = ''] = examples.filter(({ text }) => text.includes('goURL')).map(transpileExample);
+  const library = JSON.stringify(pathToFileURL('dist/bundle/index.js'));
+  return await import(
+    `data:text/javascript,${encodeURIComponent(code.replace(/["']quorate["']/, library))}`
+  );
+}
+
+it('is ready and writes under a Go leader with the recipe of the mixed-cluster page', async () => {
+  const theirs = await makeCluster([{ id: 'go', kind: 'go' }]);
+  await theirs.startAll();
+  await theirs.leader();
+  // The Go service's own API. `ahead` stands for entries that have not reached the follower.
+  let ahead = 0;
+  await using api = createServer(async (request, response) => {
+    if (request.url === '/go/apply')
+      await theirs.request('go', 'apply', { cmd: await json(request) });
+    response.end(`${Number((await theirs.request('go', 'state'))['appliedIndex']) + ahead}\n`);
+  }).listen(0, '127.0.0.1');
+  await once(api, 'listening');
+  const { raft, cluster, address } = await start('a');
+  const goURL = (id: string) => `http://127.0.0.1:${Object(api.address()).port}/${id}`;
+  const { isReady, write } = (await importRecipe()).duringMigration(raft, cluster, goURL);
+  const value = async () =>
+    (await theirs.request('go', 'get', { key: 'k', mode: 'stale' }))['value'];
+
+  expect(await isReady()).toBe(false);
+  await theirs.request('go', 'addNonvoter', { server: 'a', address });
+  await expect.poll(() => raft.status().members.length, POLL_OPTIONS).toBe(2);
+  expect(await isReady()).toBe(false);
+  await theirs.request('go', 'addVoter', { server: 'a', address });
+  await expect.poll(isReady, POLL_OPTIONS).toBe(true);
+  await write(COMMAND);
+  expect(await value()).toBe('forwarded');
+  ahead = 1;
+  expect(await isReady()).toBe(false);
+
+  // Without the pause, each call would cost five errors.
+  for (let calls = 0; calls < 50; calls += 1) await cluster.members();
+  const errors = theirs.peer('go').log.match(/unknown rpc type 113/g) ?? [];
+  expect(errors.length).toBeGreaterThanOrEqual(5);
+  expect(errors.length).toBeLessThan(25);
+
+  await theirs.request('go', 'transfer', { server: 'a', address });
+  await expect.poll(isReady, POLL_OPTIONS).toBe(true);
+  await write(utf8(JSON.stringify({ op: 'set', key: 'k', value: 'direct' })));
+  await expect.poll(value, POLL_OPTIONS).toBe('direct');
 });
