@@ -59,6 +59,18 @@ describe.each([remove, replace])('external file change: $name', (tamper) => {
     const expectedError = { code: 'ERR_STORE_WRITE', message: expect.stringContaining(target) };
     await expect(row.write(store)).rejects.toMatchObject(expectedError);
     await expect(append(store)).rejects.toMatchObject({ code: 'ERR_STORE_FAILED' });
+
+    await store.close();
+    // The intervening write may be lost with the file, but never silently.
+    const found = await row
+      .open({ path })
+      .then(async (reopened) => {
+        onTestFinished(() => reopened.close());
+        if (row.write === vote) return reopened.getUint64(KEY_CURRENT_TERM);
+        return (await reopened.getLog(2)).index;
+      })
+      .catch((error: unknown) => Object(error).code);
+    expect(tamper === remove ? ['ERR_STORE_CORRUPT'] : ['ERR_STORE_CORRUPT', 2]).toContain(found);
   });
 });
 

@@ -166,6 +166,9 @@ describe('IndexedDBStore write failures', () => {
     await expect(store.storeLogs(entries(1, 1))).rejects.toEqual(
       errorMatching('ERR_STORE_CLOSED', /closed/),
     );
+    const reopened = await open();
+    await reopened.storeLogs(entries(1, 1));
+    await reopened.close();
   });
 });
 

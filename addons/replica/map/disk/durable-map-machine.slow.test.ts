@@ -37,6 +37,15 @@ async function openMap(count = 0) {
   return { log, machine, map, directory, fill, file: join(directory, 'map-1.mdb') };
 }
 
+/** Closes the map, and returns its size after a restart. */
+async function sizeAfterRestart(machine: DurableMapMachine, directory: string): Promise<number> {
+  await machine.close();
+  const restarted = new MapHarness(directory);
+  onTestFinished(() => restarted.machine.close());
+  await restarted.machine.open();
+  return restarted.map.size;
+}
+
 describe('a durable map whose file is deleted or replaced', () => {
   const nothing = async function* () {};
   async function replace(file: string): Promise<void> {
@@ -193,6 +202,7 @@ describe('reading a durable map', () => {
     await expect(machine.stage(log.items(snapshot))).rejects.toEqual(withCode('ERR_STORE_FULL'));
     expect(map.get(1)).toBe('b'.repeat(1000));
     expect(machine.onFailure).not.toHaveBeenCalled();
+    expect(await sizeAfterRestart(machine, log.directory)).toBe(2);
   });
 
   it('checks for free disk space before saving overwritten records', async () => {
@@ -326,6 +336,7 @@ describe('a durable map directory', () => {
     onTestFinished(() => machine.close());
     await expect(machine.stage(source.items())).rejects.toEqual(withCode('ERR_STORE_FULL'));
     expect((await readdir(path)).sort()).toEqual(FILES);
+    expect(await sizeAfterRestart(machine, path)).toBe(0);
   });
 
   it('checks for free disk space before writing staged records', async () => {
@@ -335,6 +346,7 @@ describe('a durable map directory', () => {
     vi.mocked(checkFreeSpace).mockResolvedValueOnce().mockRejectedValueOnce(full);
     await expect(machine.stage(log.items())).rejects.toEqual(withCode('ERR_STORE_FULL'));
     expect(await readdir(directory)).toEqual(FILES);
+    expect(await sizeAfterRestart(machine, directory)).toBe(2);
   });
 
   it('rejects a snapshot with duplicate keys', async () => {
