@@ -62,7 +62,9 @@ async function newCounter(data: string): Promise<{ fsm: FSM; state: { count: num
   if (!('Bun' in globalThis)) {
     const module = resolve(data, 'counter.mjs');
     writeFileSync(module, COUNTER_MODULE);
-    const fsm = await withSnapshotWorker<FSM & { count: number }>(module);
+    // Verification would encode on the main thread.
+    const options = { verify: false };
+    const fsm = await withSnapshotWorker<FSM & { count: number }>(module, undefined, options);
     return { fsm, state: fsm };
   }
   // On a busy machine, Bun 1.3.11 usually crashes after a worker thread exits.

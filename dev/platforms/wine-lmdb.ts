@@ -5,6 +5,10 @@
 import { copyFileSync, existsSync, mkdirSync, statSync, truncateSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
+import process from 'node:process';
+
+// Only an unsupported Node.js runs under Wine. It still exercises the code for Windows.
+Object.defineProperty(process.versions, 'node', { value: '99.0.0' });
 
 const FILE_BYTES = 64 << 20;
 
