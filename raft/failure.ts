@@ -90,3 +90,9 @@ export const TRUST_CHANGED = new RaftError(
   'ERR_CONNECTION_LOST',
   'connection closed to verify the peer again, because the TLS trust settings changed',
 );
+
+/**
+ * A follower's answer to entries for which it has no space. The network transport closes the
+ * connection instead of sending it, because a failed request can deadlock a Go leader's pipeline.
+ */
+export const ENTRIES_DECLINED = new RaftError('ERR_NO_SPACE', 'the follower waits for disk space');

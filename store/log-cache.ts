@@ -59,6 +59,8 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
   /** @internal The wrapped store's disk report. */
   readonly diskReport: LogStore['diskReport'];
   /** @internal */
+  readonly measureSpace: LogStore['measureSpace'];
+  /** @internal */
   readonly sharedRead: SharedRead = SHARED_READ;
   readonly #store: LogStore;
   readonly #slots: (Log | undefined)[];
@@ -72,6 +74,7 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
     checkComponents({ store });
     this.#store = store;
     this.diskReport = store.diskReport;
+    this.measureSpace = store.measureSpace?.bind(store);
     this.#slots = new Array<Log | undefined>(capacity).fill(undefined);
     if (isTailReplacing(store)) {
       this.replaceTail = (from, logs) => {

@@ -86,6 +86,7 @@ export function clusterFixture(
       commitIndex: LAST,
       fsmIndex: LAST,
       diskFreeBytes: 41e9,
+      spareDiskBytes: 40e9,
       certificateExpiryMs: NOW_MS + 212 * DAY_MS,
       ...(id === 'a' ? { role: 'Leader', ...withFollowers() } : { role: 'Follower' }),
       ...changes.all,

@@ -6,7 +6,8 @@ export type Groups = Readonly<Record<string, string>>;
 /** The settings of `Config` by subject, on its API page and in the configuration reference. */
 const CONFIG_SUBJECTS: Groups = {
   'Common options': 'localID logLevel logger heartbeatTimeout electionTimeout leaderLeaseTimeout',
-  'Snapshots and compaction': 'snapshotThreshold snapshotInterval trailingLogs',
+  'Snapshots and compaction':
+    'snapshotThreshold snapshotInterval trailingLogs maxLogBytes freesSpace',
   Replication: 'maxCommandSize maxAppendEntries commitTimeout eagerCommit',
   'Elections and leadership': 'notifyCh electionTimeoutMax preVoteDisabled shutdownOnRemove',
   'Logging and metrics': 'logOutput slowApplyThreshold meter noLegacyTelemetry',

@@ -58,7 +58,7 @@ export const PROFILE: Profile = Object.freeze({
   oldNodes: false,
   realTransport: false,
   // Do not retain entries for lagging followers, so that they need a snapshot.
-  limits: { ...NODE_LIMITS, retainableBytes: 1, logMarkBytes: 1, recentBytes: 1 },
+  limits: { ...NODE_LIMITS, catchUpBudgets: 0, logMarkBytes: 1, recentBytes: 1 },
   chunkBytes: 65_536,
   buffersPerSync: 128,
   transportBytes: TRANSPORT_LIMITS.maxBytes,

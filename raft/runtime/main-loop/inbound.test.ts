@@ -51,7 +51,10 @@ function setUp() {
     stepStartedMs: 0,
   };
   const writer = { durableIndex: node.terms.lastIndex, durableTerm: TERM };
-  const inbound = new Inbound(context, receiver, main, writer);
+  const inbound = new Inbound(context, receiver, main, writer, {
+    pass: (rpc, _request, deliver) => deliver(rpc),
+    report: null,
+  });
   const send = (request: RPCRequest): RPCResponse | null => {
     let response: RPCResponse | null = null;
     void inbound.handle(

@@ -74,9 +74,14 @@ export class RequestQueue<T extends QueuedRequest> {
     return this.#length;
   }
 
+  /** The memory of the queued requests. */
+  get bytes(): number {
+    return this.#bytes + this.#length * OVERHEAD_BYTES;
+  }
+
   /** True once the queued requests have reached the memory limit. */
   get isFull(): boolean {
-    return this.#bytes + this.#length * OVERHEAD_BYTES >= this.#limits.waitingBytes;
+    return this.bytes >= this.#limits.waitingBytes;
   }
 
   /**
@@ -100,6 +105,12 @@ export class RequestQueue<T extends QueuedRequest> {
     this.#length -= 1;
     // Removes canceled requests in bulk, because thousands may be canceled at once.
     if (this.#requests.length > 2 * this.#length) this.#retain(() => true);
+  }
+
+  /** Returns the next request without removing it. */
+  peek(): T | undefined {
+    while (this.#requests.at(0)?.isCanceled) this.#requests.shift();
+    return this.#requests.at(0);
   }
 
   /** Removes and returns the next request. */

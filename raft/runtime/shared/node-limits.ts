@@ -49,8 +49,8 @@ export interface NodeLimits {
   readonly recentBytes: number;
   /** Old entries read from the store at once, for several requests or batches. */
   readonly readAheadEntries: number;
-  /** Log bytes that may always be retained for lagging followers, however small the snapshot. */
-  readonly retainableBytes: number;
+  /** The log that a leader keeps for a lagging follower, in budgets; see `planRetention`. */
+  readonly catchUpBudgets: number;
   /** Resolution, in bytes, of the log's measured size. */
   readonly logMarkBytes: number;
   /** Entries deleted in one write. */
@@ -82,7 +82,7 @@ export const NODE_LIMITS: NodeLimits = Object.freeze({
   recentEntries: 8192,
   recentBytes: 32 * MIB,
   readAheadEntries: 4096,
-  retainableBytes: 64 * MIB,
+  catchUpBudgets: 16,
   logMarkBytes: MIB,
   deleteBatchEntries: 4096,
   scanBatchEntries: 4096,

@@ -86,7 +86,7 @@ describe('two-pass snapshot transfer (measure the size, then send)', () => {
     await leader.stop();
     leader.node.prepareRestart(leader.node.fsm);
     const { config, fsm, store, snaps, transport: trans } = leader.node;
-    const limits = { ...NODE_LIMITS, retainableBytes: 1, logMarkBytes: 1 };
+    const limits = { ...NODE_LIMITS, catchUpBudgets: 0, logMarkBytes: 1 };
     const raft = await Raft.start({
       config,
       fsm,

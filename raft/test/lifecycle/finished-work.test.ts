@@ -96,7 +96,7 @@ describe('restore()', () => {
 describe('shutdown()', () => {
   /** Starts a cluster in which one follower is partitioned and lags behind. */
   async function startWithLaggingFollower() {
-    const limits = { ...NODE_LIMITS, recentEntries: 1, retainableBytes: 0 };
+    const limits = { ...NODE_LIMITS, recentEntries: 1, catchUpBudgets: 0 };
     const options = () => ({ store: new HookedStore(), limits, config: { trailingLogs: 0 } });
     const started = await startWithLeader(3, options);
     started.nodes.isolate(...firstOf(started.others, 1));

@@ -22,7 +22,7 @@ const ranges: Ranges<keyof NodeLimits> = {
   comparedBytes: [1, 1500],
   recentEntries: [1, 8],
   recentBytes: [1, 2000],
-  retainableBytes: [1, 5000],
+  catchUpBudgets: [0, 0],
   logMarkBytes: [1, 1000],
   deleteBatchEntries: [3, 16],
   scanBatchEntries: [1, 8],

@@ -26,7 +26,7 @@ const CONGESTED: Partial<Profile> = {
   transportBytes: TRANSPORT_LIMITS.maxBytes,
   maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES,
   maxAppendEntries: 4,
-  limits: { ...NODE_LIMITS, fsmBatches: 8, requestBytes: 16_384, retainableBytes: 1 },
+  limits: { ...NODE_LIMITS, fsmBatches: 8, requestBytes: 16_384, catchUpBudgets: 0 },
   // Without pre-vote, a follower on a flapping link deposes every leader.
   preVoteDisabled: false,
   snapshotThreshold: 1_000_000,
