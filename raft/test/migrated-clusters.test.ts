@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { server, voters } from '../../dev/fixtures/core.ts';
+import { entry, server, voters } from '../../dev/fixtures/core.ts';
 import { CLUSTER } from '../../dev/fixtures/new-server.ts';
 import { Gate, ListFSM, TestCluster, TestNode } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { recoveredClusterID } from '../core/validate/cluster-id.ts';
+import { LogType } from '../ports/log.ts';
 import { KEY_CURRENT_TERM } from '../ports/stable.ts';
 import { recoverCluster } from '../recover-cluster.ts';
 import { loadOrCreateServerID } from '../server-id.ts';
@@ -50,6 +51,54 @@ class GatedFSM extends ListFSM {
     await this.gate.pass();
   }
 }
+
+describe('a migrated cluster', () => {
+  const idsOf = ({ nodes }: TestCluster) => nodes.map(({ raft }) => raft.clusterID());
+
+  it('gets an ID within a second of the start of its last member, and keeps it', async () => {
+    const nodes = new TestCluster();
+    for (const _ of 'ab') await restart(nodes, await addImported(nodes, 'abc'));
+    const leader = await nodes.leader();
+    await nodes.time.pass(60_000);
+    expect(idsOf(nodes)).toEqual(['', '']);
+    await restart(nodes, await addImported(nodes, 'abc'));
+    await nodes.time.pass(1000);
+    const clusterID = leader.raft.clusterID();
+    expect(clusterID).toMatch(/^[0-9a-f]{16}$/);
+    for (const node of nodes.nodes) await restart(nodes, node);
+    expect(idsOf(nodes)).toEqual([clusterID, clusterID, clusterID]);
+    await nodes.close();
+  });
+
+  it('keeps an ID that is only in an entry that a snapshot from Go covers', async () => {
+    const nodes = new TestCluster();
+    const a = await addImported(nodes, 'a');
+    const noop = { type: LogType.LogNoop, data: utf8(`cluster-id=${CLUSTER}`) };
+    await a.store.storeLogs([{ ...entry(99, 2), ...noop }, entry(100, 2)]);
+    await restart(nodes, a);
+    expect(a.raft.clusterID()).toBe(CLUSTER);
+    await nodes.close();
+  });
+
+  it('resumes a join that was interrupted before the cluster got its ID', async () => {
+    const nodes = new TestCluster();
+    const fsm = new GatedFSM();
+    const [a, b] = [await addImported(nodes, 'az'), nodes.add({ fsm })];
+    await b.start();
+    await restart(nodes, a);
+    await nodes.leader([a]);
+    void a.raft.addVoter(b.id, b.address).error();
+    await nodes.time.until(() => fsm.gate.waiting > 0);
+    await restart(nodes, a);
+    fsm.gate.open();
+    await nodes.time.until(() => a.isLeader && b.raft.lastIndex() === 100);
+    await nodes.time.result(a.raft.removeServer('z'));
+    await nodes.time.until(() => a.raft.clusterID() !== '');
+    await nodes.time.result(a.raft.addVoter(b.id, b.address));
+    await nodes.time.until(() => b.raft.clusterID() === a.raft.clusterID());
+    await nodes.close();
+  });
+});
 
 describe('a join without cluster IDs', () => {
   it.each(['an abort', 'a leader restart'])('succeeds on a retry after %s', async (cause) => {

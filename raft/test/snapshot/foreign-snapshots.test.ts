@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
 import { applyMany, startWithLeader } from '../../../dev/fixtures/behavior.ts';
-import { voters } from '../../../dev/fixtures/core.ts';
+import { server, voters } from '../../../dev/fixtures/core.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { diskSnapshots, stoppedNode, storeSnapshot } from '../../../dev/fixtures/recovery.ts';
 import { backupMeta, Gate, ListFSM, TestCluster } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { MemoryFileSystem } from '../../../testing/kit/memory-file-system.ts';
-import { Configuration } from '../../configuration.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { IDENTITY, RECOVERY, writeRecord } from '../../ports/stable.ts';
 import { getConfiguration } from '../../read-configuration.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
@@ -98,7 +98,11 @@ describe("a directory with another cluster's snapshot", () => {
 
   it('refuses a snapshot from a cluster that has no ID', async () => {
     const { node, store, snaps } = await stoppedNode();
-    await storeSnapshot(snaps, 4, 2, []);
+    // An absent member keeps the cluster from getting an ID.
+    const members = new Configuration([server('a'), server('z', ServerSuffrage.Nonvoter)]);
+    const own = await snaps.create(1, 4, 2, members, 1, node.transport);
+    await own.write(utf8('[]'));
+    await own.close();
     const nodes = new TestCluster();
     const raft = await nodes.add({ store, snaps }).start();
     await nodes.leader();
