@@ -37,8 +37,8 @@ it.each([Date, Uint8Array, Buffer, Object])(
   (Class) => {
     addExtension({ Class, write: () => 'replaced' });
     for (const [value, hex] of CASES) {
-      expect(hexOf(encodeItem(value))).toBe(Buffer.isBuffer(value) ? `8100${hex}` : hex);
-      expect(hexOf(encode(value))).toBe(hex);
+      for (const write of [encode, encodeItem])
+        expect(hexOf(write(value))).toBe(Buffer.isBuffer(value) ? `8100${hex}` : hex);
     }
   },
 );

@@ -6,8 +6,10 @@ import { msgpackCodec } from './msgpack-codec.ts';
 const { decode, encodeItem, decodeItem } = msgpackCodec;
 const hex = (text: string): Uint8Array => Buffer.from(text.replaceAll(' ', ''), 'hex');
 
-it('rejects a tagged value in a command, as earlier releases do', () => {
-  expect(() => decode(encodeItem(Buffer.of(1)))).toThrow('a key must be a string');
+it('accepts only the tag of a Buffer in a command', () => {
+  expect(decode(encodeItem(Buffer.of(1)))).toStrictEqual(Buffer.of(1));
+  expect(() => decode(encodeItem(2n ** 64n))).toThrow('a key must be a string');
+  expect(() => decode(hex('81 00 01'))).toThrow('tag 0 is invalid');
   expect(() => decode(encodeItem({ '\ud83d': 1 }))).toThrow('a key must be a string');
 });
 

@@ -1,5 +1,5 @@
 /**
- * The snapshot encoding of values that plain msgpack would change or cannot hold: a map with one
+ * The encoding of values that plain msgpack would change or cannot hold: a map with one
  * integer key, `{ tag: content }`. No object has such a key. Extension types are not used, because
  * msgpackr's decoders for them are process-wide and belong to the application.
  */
@@ -8,7 +8,7 @@ import { MsgpackError } from '../msgpack/error.ts';
 import { Timestamp } from '../time/timestamp.ts';
 import { isBytes } from '../type-guards.ts';
 
-/** These numbers are part of the snapshot format. */
+/** These numbers are part of the stored formats. */
 export const Tag = {
   Buffer: 0,
   Timestamp: 1,

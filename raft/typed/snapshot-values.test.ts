@@ -172,9 +172,9 @@ describe('a restored state', () => {
   });
 });
 
-it('decodes a Buffer in a command as a Uint8Array, and a Timestamp as a Date', () => {
+it('decodes a Buffer in a command as a Buffer, and a Timestamp as a Date', () => {
   const commands: unknown[] = [];
   const fsm = typedFSM({ ...listMachine([]), apply: (command: unknown) => commands.push(command) });
   fsm.apply(newLog({ data: fsm.encode([Buffer.of(1), new Timestamp(1, 2_999_999, 3600)]) }));
-  deepStrictEqual(commands, [[Uint8Array.of(1), new Date(1002)]]);
+  deepStrictEqual(commands, [[Buffer.of(1), new Date(1002)]]);
 });

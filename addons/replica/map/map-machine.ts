@@ -110,12 +110,12 @@ export abstract class MapMachine extends BuiltInMachine {
   }
 }
 
-/** Compares two decoded values deeply, ignoring property order. */
+/** Compares two decoded values deeply, ignoring property order and the class of byte arrays. */
 function isEqual(a: unknown, b: unknown): boolean {
   if (!isObject(a) || !isObject(b)) return Object.is(a, b);
+  if (isBytes(a) && isBytes(b)) return bytesEqual(a, b);
   if (Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false;
   if (isDate(a) && isDate(b)) return a.getTime() === b.getTime();
-  if (isBytes(a) && isBytes(b)) return bytesEqual(a, b);
   const keys = Object.keys(a);
   if (keys.length !== Object.keys(b).length) return false;
   for (const key of keys) if (!Object.hasOwn(b, key) || !isEqual(a[key], b[key])) return false;

@@ -252,6 +252,24 @@ describe('library formats', () => {
     expect(restored).toStrictEqual(items);
   });
 
+  it('writes and reads a Buffer in a command and a map value in the recorded format', async ({
+    expect,
+  }) => {
+    const value = [Buffer.from('hi'), utf8('hi')];
+    const fsm = typedFSM({
+      apply: (command: unknown) => command,
+      snapshot: () => [],
+      restore() {},
+    });
+    const data = fsm.encode({ set: ['key', value] });
+    const harness = new MapHarness();
+    harness.applyBytes(data);
+    const [, page] = harness.machine.snapshot() as Iterable<{ values: Uint8Array }>;
+    const lines = [data, page?.values ?? new Uint8Array()].map(formatBytes);
+    await expectRecorded(expect, 'typed-buffers', 1, lines);
+    expect(harness.map.get('key')).toStrictEqual(value);
+  });
+
   it('writes and reads the shared objects of typed snapshots in the recorded format', async ({
     expect,
   }) => {
