@@ -55,6 +55,26 @@ describe('a value that crosses to another thread', () => {
     expect(copy.next).toBe(copy);
   });
 
+  it.each([
+    ['Blob', new Blob(['a'])],
+    ['File', { files: [new File(['a'], 'a.txt')] }],
+    ['URL', new Map([[new URL('https://example.com'), 1]])],
+    ['Headers', new Set([new Headers({ a: 'b' })])],
+  ])('cannot contain a %s, which would arrive empty', (name, value) => {
+    expect(() => encodeValue(value)).toThrow(`[object ${name}] could not be cloned`);
+  });
+
+  it('keeps an error without the property that holds a Blob', () => {
+    const copy = clone(Object.assign(new Error('failed'), { code: 7, body: [new Blob(['a'])] }));
+    expect({ ...copy }).toEqual({ code: 7 });
+  });
+
+  it('may be empty, or have a tag of its own', () => {
+    const empty = [{}, [], new Map(), new Set(), new ArrayBuffer(1), Object(1n), /a/, new Date(1)];
+    expect(clone(empty)).toStrictEqual(empty);
+    expect(clone({ [Symbol.toStringTag]: 'Decimal', digits: [1] })).toEqual({ digits: [1] });
+  });
+
   it.each([() => {}, Symbol('x'), { nested: new WeakMap() }])('cannot be %o', (value) => {
     expect(() => encodeValue(value)).toThrow(/clone/);
   });

@@ -17,6 +17,33 @@ interface Parcel {
   readonly errors: ReadonlyMap<Error, PropertyDescriptorMap>;
 }
 
+/**
+ * True for a `Blob`, a `URL` or a similar object, whose contents the serializer cannot see. It
+ * would write `{}` without an error.
+ */
+function isOpaque(value: object): boolean {
+  if (!(Symbol.toStringTag in value) || isError(value) || Object.keys(value).length > 0)
+    return false;
+  return !(types.isAnyArrayBuffer(value) || types.isBoxedPrimitive(value));
+}
+
+/** Visits the objects in a value, and throws for one that would arrive empty. */
+function checkParts(root: unknown, childrenOfError: (error: Error) => unknown[]): void {
+  // Iterating over a set also visits the items that are added meanwhile.
+  const parts = new Set<object>();
+  const visit = (part: unknown): void => {
+    if (typeof part === 'object' && part !== null && !ArrayBuffer.isView(part)) parts.add(part);
+  };
+  visit(root);
+  for (const part of parts) {
+    if (types.isNativeError(part)) childrenOfError(part).forEach(visit);
+    else if (types.isMap(part)) [...part].flat().forEach(visit);
+    else if (types.isSet(part)) part.forEach(visit);
+    else if (!isOpaque(part)) Object.values(part).forEach(visit);
+    else throw new TypeError(`${Object.prototype.toString.call(part)} could not be cloned`);
+  }
+}
+
 function canClone(value: unknown): boolean {
   try {
     serialize(value);
@@ -33,6 +60,7 @@ function propertiesOf(error: Error): PropertyDescriptorMap {
     try {
       const value: unknown = Reflect.get(error, key);
       serialize(value);
+      checkParts(value, () => []);
       const enumerable = Object.prototype.propertyIsEnumerable.call(error, key);
       properties[key] = { value, enumerable, writable: true, configurable: true };
     } catch {
@@ -50,22 +78,11 @@ function cloneableError(error: Error): Error {
 
 function findErrors(root: unknown): Parcel['errors'] {
   const errors = new Map<Error, PropertyDescriptorMap>();
-  // Iterating over a set also visits the items that are added meanwhile.
-  const parts = new Set<object>();
-  const visit = (part: unknown): void => {
-    if (typeof part === 'object' && part !== null && !ArrayBuffer.isView(part)) parts.add(part);
-  };
-  visit(root);
-  for (const part of parts) {
-    if (types.isNativeError(part)) {
-      const properties = propertiesOf(part);
-      errors.set(part, properties);
-      for (const { value } of Object.values(properties)) visit(value);
-    } else {
-      const isCollection = types.isMap(part) || types.isSet(part);
-      for (const child of isCollection ? part.values() : Object.values(part)) visit(child);
-    }
-  }
+  checkParts(root, (error) => {
+    const properties = propertiesOf(error);
+    errors.set(error, properties);
+    return Object.values(properties).map(({ value }) => value);
+  });
   return errors;
 }
 
