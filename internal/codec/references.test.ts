@@ -5,7 +5,8 @@ import { Timestamp } from '../time/timestamp.ts';
 import { COMMAND_LIMITS, msgpackCodec } from './msgpack-codec.ts';
 import { readValue } from './read-value.ts';
 
-const { encode, decode, encodeItem, decodeItem, withoutSharing } = msgpackCodec;
+const { encode, decode, encodeItem, decodeItem, withSharing } = msgpackCodec;
+const copying = withSharing({ sharedObjects: 'copy' });
 const roundTrip = <T>(item: T): T => Object(decodeItem(encodeItem(item)));
 
 /** Describes a value's contents and which of its objects are the same. */
@@ -71,33 +72,31 @@ it('numbers objects in the order of their bytes when containers are copied lazil
 });
 
 it('writes a value without sharing as it would without references', () => {
-  const frozen = Object.freeze({ list: Object.freeze([1]) });
-  const item = [NEW_OBJECTS.map((make) => make()), frozen, frozen];
-  expect(encodeItem(item).slice()).toEqual(withoutSharing.encodeItem(item));
+  const empty = [Object.freeze([]), Object.freeze({}), Buffer.alloc(0)];
+  const item = [NEW_OBJECTS.map((make) => make()), ...empty, ...empty];
+  expect(encodeItem(item).slice()).toEqual(copying.encodeItem(item));
 });
 
-it('copies a frozen object, but not the mutable objects inside it', () => {
-  const frozen = Object.freeze({ list: [1] });
-  const last = {};
-  const [a, b, ...rest] = roundTrip([frozen, frozen, last, last] as const);
-  expect([a === b, a.list === b.list, rest[0] === rest[1]]).toEqual([false, true, true]);
+it('numbers the objects that follow a copy of an empty constant', () => {
+  const [empty, last] = [Object.freeze([]), {}];
+  const [a, b, ...rest] = roundTrip([empty, empty, last, last] as const);
+  expect([a === b, rest[0] === rest[1]]).toEqual([false, true]);
 });
 
-it('restores a cycle unless all of its objects are frozen', () => {
+it('restores a cycle of frozen objects', () => {
   const children: object[] = [];
   const parent = Object.freeze({ children, a: 1, b: 2, c: 3 });
   children.push(parent);
-  const restored = roundTrip(parent);
-  expect(Object(restored.children[0]).children).toBe(restored.children);
   Object.freeze(children);
-  expect(() => encodeItem(parent)).toThrow('children[0]: a circular reference');
+  const restored = roundTrip(parent);
+  expect(restored.children[0]).toBe(restored);
 });
 
 it('names an unsupported value inside a cycle', () => {
   const children: object[] = [];
   const parent = Object.freeze({ children, tags: new Set() });
   children.push(parent);
-  expect(() => encodeItem(parent)).toThrow('children[0].tags: a Set');
+  expect(() => encodeItem(parent)).toThrow(/^tags: a Set/);
 });
 
 it('still copies shared objects in a command, and rejects a reference there', () => {

@@ -3,6 +3,7 @@ import { addExtension, Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
 import { Container, ValueValidator } from './check-value.ts';
 import { Placeholder, packPlaceholder, packStreamed, Streamed } from './placeholder.ts';
 import { assertDecodable } from './read-value.ts';
+import type { SnapshotObjects } from './references.ts';
 import { MAX_RETAINED_BYTES, type ValueLimits } from './value-format.ts';
 
 const INITIAL_BUFFER_BYTES = 8192;
@@ -36,11 +37,18 @@ function replaceBuffer(): void {
  * Encodes a value as msgpack. The result is a view of msgpackr's shared buffer and must be copied
  * immediately; most callers copy it anyway to prepend a header. Throws a `TypeError` with the path
  * of any element that would not round-trip, such as `set[1].tags: a Set`.
+ *
+ * @param objects decides about an object that occurs again; by default, it is encoded again
  */
-export function writeValue(value: unknown, limits: ValueLimits): Uint8Array {
-  const check = new ValueValidator(limits);
+export function writeValue(
+  value: unknown,
+  limits: ValueLimits,
+  objects: SnapshotObjects | null = null,
+): Uint8Array {
+  const check = new ValueValidator(limits, objects);
   try {
     const bytes = check.run(value, pack);
+    objects?.endItem();
     if (limits.isReadBack) assertDecodable(check);
     return bytes;
   } finally {

@@ -1,4 +1,5 @@
 import type { ReleasableReader } from '../../internal/releasable-reader.ts';
+import type { SharingCodec } from '../../internal/shared-objects.ts';
 import type { Log } from './log.ts';
 import type { SnapshotMeta, SnapshotSink } from './snapshot.ts';
 
@@ -68,6 +69,8 @@ export interface SnapshotBuilder {
   readonly failure: Error | null;
   /** Overrides the default limits. */
   readonly verification?: Partial<VerificationLimits>;
+  /** Lets verification ignore which objects the items of a typed snapshot share. */
+  readonly codec?: SharingCodec;
   /**
    * Writes a snapshot to `build.sink`. Called for one build at a time. Rejects with a
    * `SnapshotStoreError` if the sink fails.

@@ -1,85 +1,228 @@
 import { describe, expect, it } from 'vitest';
+import { startWithLeader } from '../../dev/fixtures/behavior.ts';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
+import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
 import { persistToBytes } from '../../testing/fake/fake-snapshot.ts';
-import { typedFSM } from '../../typed.ts';
+import { type TypedStateMachine, typed, typedFSM } from '../../typed.ts';
 
-function fsmOf(items: unknown[], immutableItems = false) {
-  return typedFSM({
-    immutableItems,
+type Declared = Partial<TypedStateMachine<unknown, void, unknown>>;
+const KEEP: Declared = { sharedObjects: 'keep' };
+const COPY: Declared = { sharedObjects: 'copy' };
+
+function machineOf(items: unknown[], declared: Declared = {}) {
+  return {
     apply() {},
     snapshot: () => items,
     async restore(all: AsyncIterable<unknown>) {
       items.length = 0;
       for await (const item of all) items.push(item);
     },
+    ...declared,
+  };
+}
+
+const bytesOf = async (items: unknown[], declared?: Declared) =>
+  persistToBytes(await typedFSM(machineOf(items, declared)).snapshot());
+
+async function restored(bytes: Uint8Array, declared?: Declared) {
+  const items: unknown[] = [];
+  async function* stream() {
+    yield bytes;
+  }
+  await typedFSM(machineOf(items, declared)).restore(stream());
+  return Object(items);
+}
+
+const roundTrip = async (items: unknown[], declared?: Declared) =>
+  restored(await bytesOf(items, declared), declared);
+
+function twoIndexes(account: object = { balance: 0 }) {
+  return { byID: { u1: account }, byEmail: { 'a@b': account } };
+}
+const isShared = ({ byID, byEmail }: ReturnType<typeof twoIndexes>) => byID.u1 === byEmail['a@b'];
+
+function cycle() {
+  const children: object[] = [];
+  const root = { children };
+  children.push({ parent: root });
+  return root;
+}
+
+describe('without a declaration', () => {
+  it.each([[{}], [[]], [Object.freeze({ id: 1 })], [Buffer.of(1)]])(
+    'refuses %o twice in an item, and names both places',
+    async (object) => {
+      await expect(bytesOf([1, twoIndexes(object)])).rejects.toThrow(
+        'item 1 of the snapshot cannot be encoded: byEmail["a@b"]: the same object as byID.u1 of this item. ' +
+          "If each place can be restored with its own copy, declare sharedObjects: 'copy'",
+      );
+    },
+  );
+
+  it('refuses a cycle', async () => {
+    await expect(bytesOf([cycle()])).rejects.toThrow(
+      'children[0].parent: the same object as this item',
+    );
   });
-}
 
-const bytesOf = async (items: unknown[], immutableItems = false) =>
-  persistToBytes(await fsmOf(items, immutableItems).snapshot());
+  it('refuses a cycle without an innermost object', async () => {
+    const ring = { next: { next: {} } };
+    ring.next.next = ring;
+    await expect(bytesOf([ring])).rejects.toThrow('next.next: the same object as this item');
+  });
 
-async function* streamOf(bytes: Uint8Array) {
-  yield bytes;
-}
+  it.each([
+    ['other objects', { profile: { tags: [1] } }],
+    ['only a date and an empty constant', { at: new Date(1), none: Object.freeze([]) }],
+    ['a getter', Object.defineProperty({}, 'tags', { get: () => [1], enumerable: true })],
+  ])('names a shared object that holds %s', async (_, object) => {
+    await expect(bytesOf([twoIndexes(object)])).rejects.toThrow(
+      'byEmail["a@b"]: the same object as byID.u1 of this item',
+    );
+  });
 
-/** The item as `quorate compare` hashes it. */
-async function compared(item: unknown): Promise<string> {
-  const texts: string[] = [];
-  for await (const { value } of fsmOf([]).stateItemsIn(streamOf(await bytesOf([item]))))
-    texts.push(JSON.stringify(value));
-  return texts.join();
-}
+  it('refuses exactly the snapshots in which an object occurs twice', async () => {
+    const edges = fc.array(fc.tuple(fc.nat(11), fc.nat(11)), { maxLength: 10 });
+    const property = fc.asyncProperty(edges, async (pairs) => {
+      const lists = Array.from({ length: 12 }, (): unknown[] => []);
+      for (const [from, to] of pairs) lists[from]?.push(lists[to]);
+      const items = lists.slice(0, 3);
+      const places: unknown[] = [...items];
+      for (const list of places) if (places.length < 100) places.push(...Object(list));
+      const isRefused = await bytesOf(items).then(
+        () => false,
+        (error) => error.message.includes('the same object as'),
+      );
+      expect(isRefused).toBe(new Set(places).size < places.length);
+    });
+    await fc.assert(property, runs(200));
+  });
 
-function twoIndexes(isShared: boolean, balance = 0) {
-  const account = { balance };
-  return { byID: { u1: account }, byEmail: { 'a@b': isShared ? account : { balance } } };
-}
+  it('names both places in containers that are encoded lazily', async () => {
+    const list = Array.from({ length: 70_000 }, (_, id) => ({ tags: [id] }));
+    await expect(bytesOf([{ list, last: list[69_000]?.tags }])).rejects.toThrow(
+      'last: the same object as list[69000].tags of this item',
+    );
+  });
 
-it('restores an object under two indexes as one object', async () => {
-  const items: ReturnType<typeof twoIndexes>[] = [];
-  await fsmOf(items).restore(streamOf(await bytesOf([twoIndexes(true)])));
-  for (const { byID } of items) byID.u1.balance += 100;
-  expect(items).toEqual([twoIndexes(false, 100)]);
+  it('accepts the same objects in the next snapshot', async () => {
+    const fsm = typedFSM(machineOf([{ list: [1] }]));
+    const first = await persistToBytes(await fsm.snapshot());
+    expect(await persistToBytes(await fsm.snapshot())).toEqual(first);
+  });
+
+  it('reports the failure in the status and the log', async () => {
+    const fsm = typedFSM(machineOf([twoIndexes()]));
+    const logger = new CapturingLogger();
+    const { raft, time } = await startWithLeader(1, { fsm, config: { logger } });
+    await time.result(typed(raft, fsm).apply(1));
+    const error = await time.error(raft.snapshot());
+    expect(raft.status().snapshotFailure?.detail).toContain('the same object as byID.u1');
+    expect(logger.lines.map(({ message }) => message)).toContain('failed to take snapshot');
+    expect(error?.message).toContain("sharedObjects: 'copy'");
+  });
 });
 
-it('records no sharing with immutableItems', async () => {
-  expect(await bytesOf([twoIndexes(true)], true)).toEqual(await bytesOf([twoIndexes(false)]));
+describe.each([{}, KEEP])('with %o', (declared) => {
+  it.each([{ balance: 0 }, Object.freeze({ id: 1 })])('refuses %o in two items', async (object) => {
+    const items = [7, ['u1', { object }], 'text', ['a@b', object]];
+    await expect(bytesOf(items, declared)).rejects.toThrow(
+      'item 3 (key "a@b") of the snapshot cannot be encoded: [1]: the same object as [1].object of item 1 (key "u1")',
+    );
+  });
+
+  it('refuses an object in two entries of a Map', async () => {
+    const account = { balance: 0 };
+    const map = new Map([
+      ['u0', { balance: 0 }],
+      ['u1', account],
+      ['a@b', account],
+    ]);
+    await expect(bytesOf([], { ...declared, snapshot: () => map })).rejects.toThrow(
+      'item 2 (key "a@b") of the snapshot cannot be encoded: [1]: the same object as [1] of item 1 (key "u1")',
+    );
+  });
+
+  it('keeps a date within an item, and copies it between items', async () => {
+    const date = new Date(5);
+    const items = [twoIndexes(date), [[], twoIndexes(date)]];
+    const [first, [, second]] = await roundTrip(items, declared);
+    expect([first, second]).toEqual([twoIndexes(date), twoIndexes(date)]);
+    expect([first, second].map(isShared)).toEqual([true, true]);
+  });
+
+  it('copies an empty frozen constant', async () => {
+    const none = Object.freeze([]);
+    const items = await roundTrip([twoIndexes(none), twoIndexes(none)], declared);
+    expect(items.map(isShared)).toEqual([false, false]);
+  });
 });
 
-it('tells a difference in sharing from a difference in values', async () => {
-  const shared = await bytesOf([1, twoIndexes(true)]);
-  const isEqual = async (...items: unknown[]) =>
-    fsmOf([]).haveEqualItems(shared, await bytesOf(items));
-  expect(await isEqual(1, twoIndexes(false))).toBe(true);
-  expect(await isEqual(1, twoIndexes(false, 1))).toBe(false);
-  expect(await isEqual(2, twoIndexes(true))).toBe(false);
-  expect(await isEqual(1, twoIndexes(true), 1)).toBe(false);
-  expect(fsmOf([]).haveEqualItems(shared, shared.subarray(0, -1))).toBe(false);
+describe("with 'keep'", () => {
+  it.each([false, true])('keeps a frozen object; immutableItems: %s', async (immutableItems) => {
+    const items = [twoIndexes(), twoIndexes(Object.freeze({ id: 1 }))];
+    const copies = await roundTrip(items, { ...KEEP, immutableItems });
+    expect(copies.map(isShared)).toEqual([true, true]);
+  });
+
+  it.each<[string, (value: unknown) => unknown]>([
+    ['copies the item', (value) => JSON.parse(JSON.stringify(value))],
+    ['replaces one place', (value) => Object.assign(Object(value), { byID: { u1: {} } })],
+  ])('refuses a parseItem that %s', async (_, parseItem) => {
+    await expect(bytesOf([twoIndexes()], { ...KEEP, parseItem })).rejects.toThrow(
+      'byID.u1 and byEmail["a@b"] are one object, which parseItem copies or drops',
+    );
+  });
+
+  it('refuses a parseItem that copies the root of a cycle', async () => {
+    const parseItem = (value: unknown) => ({ ...Object(value) });
+    await expect(bytesOf([cycle()], { ...KEEP, parseItem })).rejects.toThrow(
+      'the item and children[0].parent are one object',
+    );
+  });
+
+  it('accepts a parseItem that replaces only the objects around a shared one', async () => {
+    const parseItem = (value: unknown) =>
+      Object.values(Object(value)).map((index) => new Map(Object.entries(Object(index))));
+    const [[byID, byEmail]] = await roundTrip([twoIndexes()], { ...KEEP, parseItem });
+    expect(byID.get('u1')).toEqual({ balance: 0 });
+    expect(byID.get('u1')).toBe(byEmail.get('a@b'));
+  });
+
+  it('accepts a copying parseItem for items that share only dates', async () => {
+    const parseItem = (value: unknown) => JSON.stringify(value);
+    expect(await roundTrip([twoIndexes(new Date(0))], { ...KEEP, parseItem })).toHaveLength(1);
+  });
 });
 
-describe('an item in a comparison of servers', () => {
-  it('does not depend on which objects are shared', async () => {
-    expect(await compared(twoIndexes(true))).toBe(JSON.stringify(twoIndexes(false)));
+describe.each([COPY, { immutableItems: true }])('with %o', (declared) => {
+  it('gives each place its own copy', async () => {
+    const item = twoIndexes();
+    const items = await roundTrip([item, item], declared);
+    expect(items).toEqual([item, item]);
+    expect(items.map(isShared)).toEqual([false, false]);
   });
 
-  it('is finite for a cycle, and still shows its values', async () => {
-    const cycle = (isShared: boolean, balance = 0) => {
-      const root = { ...twoIndexes(isShared, balance), self: {} };
-      root.self = root;
-      return root;
-    };
-    expect(await compared(cycle(true))).toBe(await compared(cycle(false)));
-    expect(await compared(cycle(true))).not.toBe(await compared(cycle(true, 1)));
+  it('refuses a cycle', async () => {
+    await expect(bytesOf([cycle()], declared)).rejects.toThrow('a circular reference');
   });
+});
 
-  it('stays small if sharing doubles its size at every level', async () => {
-    let item: unknown = 0;
-    for (let level = 0; level < 100; level += 1) item = [item, item];
-    expect((await compared(item)).length).toBeLessThan(5000);
-  });
+it.each([
+  [{}, true],
+  [KEEP, true],
+  [COPY, false],
+])('restores a snapshot that was stored with sharing, with %o', async (declared, isKept) => {
+  const [indexes, root] = await restored(await bytesOf([twoIndexes(), cycle()], KEEP), declared);
+  expect(indexes).toEqual(twoIndexes());
+  expect(isShared(indexes)).toBe(isKept);
+  expect(root.children[0].parent).toBe(root);
+});
 
-  it('stays shallow if each object refers to the previous one', async () => {
-    const chain: object[] = [{}];
-    for (let length = 1; length < 5000; length += 1) chain.push({ previous: chain.at(-1) });
-    expect((await compared(chain)).length).toBeLessThan(100 * chain.length);
-  });
+it('rejects an unknown declaration, and one that a custom codec would ignore', () => {
+  expect(() => typedFSM(machineOf([], Object({ sharedObjects: true })))).toThrow(
+    'machine.sharedObjects must be one of keep, copy',
+  );
+  const codec = { encode: () => Uint8Array.of(1), decode: () => 1 };
+  expect(() => typedFSM(machineOf([], KEEP), codec)).toThrow('needs the default codec');
 });

@@ -29,12 +29,6 @@ export function isItemized(fsm: object): fsm is ItemizedFSM {
   return hasMethod(fsm, 'stateItemsIn');
 }
 
-/** True if `fsm` is typed, and two of its snapshots differ at most in which objects they share. */
-export function haveEqualTypedItems(fsm: FSM, a: Uint8Array | null, b: Uint8Array | null): boolean {
-  const typed: FSM & { haveEqualItems?(a: Uint8Array, b: Uint8Array): boolean } = fsm;
-  return a !== null && b !== null && typed.haveEqualItems?.(a, b) === true;
-}
-
 /** True for an item that looks like a `[key, value]` entry. */
 export function isPair(item: unknown): item is readonly [unknown, unknown] {
   return Array.isArray(item) && item.length === 2;

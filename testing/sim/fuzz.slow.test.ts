@@ -229,9 +229,11 @@ describe('fuzzStateMachine with shared objects', () => {
   const NO_TAGS: string[] = [];
   /** Keeps each record under two indexes. All records share a constant that is not frozen. */
   const indexed =
-    (itemsOf: (a: Index, b: Index) => Index[][], rebuild?: (a: Index) => Index) => () => {
+    (itemsOf: (a: Index, b: Index) => Index[][], declared = {}, rebuild?: (a: Index) => Index) =>
+    () => {
       let [a = {}, b = {}]: Index[] = [];
       return typedFSM({
+        ...declared,
         apply({ key, value }: Command) {
           const record = a[key] ?? { key, value: 0, tags: NO_TAGS };
           if (!(key in a)) [a[key], b[key]] = [record, record];
@@ -247,19 +249,35 @@ describe('fuzzStateMachine with shared objects', () => {
         },
       });
     };
+  const [KEEP, COPY] = [{ sharedObjects: 'keep' }, { sharedObjects: 'copy' }];
   const oneItem = (a: Index, b: Index) => [[a, b]];
   const twoItems = (a: Index, b: Index) => [[a], [b]];
   const CAUSE =
     /\[0\]\[0\]\.(\w) and \[1\]\[0\]\.\1 are one object in two snapshot items, and entry/;
 
   it('passes when one item has both indexes', () =>
-    fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(oneItem), command }));
+    fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(oneItem, KEEP), command }));
+
+  it.each([
+    [oneItem, {}, /\[1\]\.(\w): the same object as \[0\]\.\1 of this item/],
+    [twoItems, KEEP, /\[0\]\.(\w): the same object as \[0\]\.\1 of item 0/],
+  ])('reports a snapshot that is refused, after one command', async (itemsOf, declared, text) => {
+    const fsm = indexed(itemsOf, declared);
+    const message = await failureOf(fuzzStateMachine({ runs: 1, seed: 1, fsm, command }));
+    expect(message).toMatch(text);
+    expect(message).toContain('The shortest reproduction has 1 command and 0 faults');
+  });
 
   it('passes when restore() rebuilds the second index', () =>
-    fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(twoItems, (a) => ({ ...a })), command }));
+    fuzzStateMachine({
+      runs: 10,
+      seed: 1,
+      fsm: indexed(twoItems, COPY, (a) => ({ ...a })),
+      command,
+    }));
 
   it('detects an object in two items, even if no server restores a snapshot', async () => {
-    const fsm = indexed(twoItems);
+    const fsm = indexed(twoItems, COPY);
     const run = fuzzStateMachine({ runs: 1, seed: 1, nodes: 1, faults: [], fsm, command });
     const message = await failureOf(run);
     expect(message).toContain('restore() turns one object into two');
@@ -267,7 +285,7 @@ describe('fuzzStateMachine with shared objects', () => {
   });
 
   it('names the object when servers differ after a restore', async () => {
-    const run = fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(twoItems), command });
+    const run = fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(twoItems, COPY), command });
     expect(await failureOf(run)).toMatch(CAUSE);
   });
 });

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Gate, ListFSM, TestCluster, type TestNode, turn } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { Hasher, hashOf } from '../../../internal/hash-value.ts';
 import { barrierMarker, Comparisons } from './comparisons.ts';
-import { Hasher, hashOf } from './hash-value.ts';
 
 async function startCluster(count: number) {
   const fsms = Array.from({ length: count }, () => new ListFSM());

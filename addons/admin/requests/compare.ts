@@ -6,6 +6,7 @@ import {
   assertString,
   listOf,
   objectOf,
+  optional,
   orNull,
 } from '../../../internal/validators.ts';
 import {
@@ -35,6 +36,7 @@ const readMachine = objectOf<MachineDigest>({
 
 const readDigest = objectOf<Digest>({
   bytes: orNull(assertFiniteNumber),
+  unshared: optional(assertFiniteNumber),
   machines: listOf(readMachine),
 });
 const readItem = objectOf<HashedItem>({

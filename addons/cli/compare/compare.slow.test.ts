@@ -34,15 +34,32 @@ function machineOf(compute: (command: string) => unknown) {
   };
 }
 
-async function typedCluster() {
+/** @param isWrapped hides the typed FSM from the node, behind the methods of a plain `FSM` */
+async function typedCluster(
+  compute = (command: string, _id: string): unknown =>
+    command === 'now' ? Date.now() : command.length,
+  isWrapped = false,
+) {
   const cluster = await AdminCluster.of(async (localID, { addresses }) => {
-    const machine = machineOf((command) => (command === 'now' ? Date.now() : command.length));
-    const fsm = typedFSM(machine);
+    const machine = machineOf((command) => compute(command, localID));
+    const fsm = typedFSM({ ...machine, sharedObjects: 'keep' });
+    const wrapper = {
+      apply: fsm.apply.bind(fsm),
+      snapshot: fsm.snapshot.bind(fsm),
+      restore: fsm.restore.bind(fsm),
+    };
     const store = newInmemStore();
     const snapshots = newInmemSnapshotStore();
     const transport = await newTCPTransport(addresses[localID], null, 3, GENEROUS_MS);
     const config = { ...defaultConfig(), localID, logger: silentLogger };
-    const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+    const raft = await newRaft(
+      config,
+      isWrapped ? wrapper : fsm,
+      store,
+      store,
+      snapshots,
+      transport,
+    );
     serveAdmin(raft);
     const stop = async () => await raft.shutdown({ transferLeadership: false });
     return { raft, values: machine.values, node: typed(raft, fsm), stop };
@@ -193,4 +210,25 @@ it('pauses each server once, although another one is writing a snapshot', async 
   await written;
   expect((await compared).out).toMatch(/^SAME/);
   expect(snapshot).toHaveBeenCalledOnce();
+});
+
+it.each([
+  [false, 'DIFFERENT'],
+  [true, 'WARNING'],
+])('ignores which objects a cycle shares; behind a wrapper: %s', async (isWrapped, word) => {
+  const rates = Array.from({ length: 200 }, (_, zone) => zone);
+  const cluster = await typedCluster((command, id) => {
+    const own = id === 'a' ? rates : rates.with(0, command === 'differ' ? 1 : 0);
+    const children: object[] = [];
+    const root = { children };
+    children.push({ parent: root, rates }, { parent: root, rates: own });
+    return root;
+  }, isWrapped);
+  const [leader] = await cluster.roles();
+  const compareAfter = async (command: string) => {
+    await cluster.server(leader).node.apply(command);
+    return (await quorate('compare', cluster.addresses[leader])).out;
+  };
+  expect(await compareAfter('same')).toMatch(/^SAME/);
+  expect(await compareAfter('differ')).toContain(word);
 });

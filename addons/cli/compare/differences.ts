@@ -17,8 +17,9 @@ function fingerprint({ bytes, machines }: Digest): string {
 /** Groups servers by identical state, largest group first. */
 export function groupByState(digests: ReadonlyMap<ServerID, Digest>): ServerID[][] {
   const groups = new Map<string, ServerID[]>();
+  const isWrapped = digests.values().every(({ unshared }) => unshared !== undefined);
   for (const [id, digest] of [...digests].sort(([a], [b]) => a.localeCompare(b))) {
-    const content = fingerprint(digest);
+    const content = isWrapped ? String(digest.unshared) : fingerprint(digest);
     groups.set(content, [...(groups.get(content) ?? []), id]);
   }
   return [...groups.values()].sort((a, b) => b.length - a.length);

@@ -98,6 +98,7 @@ describe.each([
     ],
     ['did you mean version?', { machine: Object.assign(new Words(), { verison: 2 }) }],
     ['must be true or false', { machine: Object.assign(new Words(), { immutableItems: 1 }) }],
+    ['one of keep, copy', { machine: Object.assign(new Words(), { sharedObjects: true }) }],
     ['a name in machines must be a string that is not empty', { machines: { '': twice } }],
     ['outside of "quorate/"', { machines: { 'quorate/locks': twice } }],
     ['not an Object.prototype property', { machines: { ['__proto__']: twice } }],

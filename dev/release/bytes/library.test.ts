@@ -279,6 +279,7 @@ describe('library formats', () => {
     const restored: unknown[] = [];
     const fsm = typedFSM<unknown, null, unknown>({
       apply: () => null,
+      sharedObjects: 'keep',
       snapshot: () => [item],
       async restore(all) {
         for await (const one of all) restored.push(one);

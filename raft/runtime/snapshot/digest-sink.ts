@@ -1,6 +1,7 @@
 import { concatBytes } from '../../../internal/bytes.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
 import type { TimeSlices } from '../../../internal/time/time-slicer.ts';
+import type { ItemDigest } from '../../typed/item-digest.ts';
 import { MemorySink } from './persist.ts';
 
 /** The first byte of the output of `v8.serialize`. */
@@ -18,6 +19,8 @@ function looksLikeV8([header, version = 0]: Uint8Array): boolean {
  */
 export class DigestSink extends MemorySink {
   withdrawStored: (() => void) | null = null;
+  /** If set, it receives the bytes too. */
+  items: ItemDigest | null = null;
   readonly #maxKeptBytes: number;
   #crc = 0;
   #isV8 = false;
@@ -40,6 +43,7 @@ export class DigestSink extends MemorySink {
 
   /** Frees the bytes that {@link bytes} does not return. */
   dropIfLarge(): void {
+    this.items = null;
     if (this.isLarge) this.chunks.length = 0;
   }
 
@@ -60,6 +64,7 @@ export class DigestSink extends MemorySink {
 
   protected override accept(chunk: Uint8Array, offset: number): void {
     this.#crc = crc32(chunk, 0, chunk.length, this.#crc);
+    this.items?.add(chunk);
     // A second header shows a stream of records, which is not whole in memory.
     if (offset === 0) this.#isV8 = looksLikeV8(chunk);
     else if (this.#isV8 && !this.isLarge && looksLikeV8(chunk)) this.#isV8 = false;

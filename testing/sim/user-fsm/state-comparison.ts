@@ -2,7 +2,7 @@ import { bytesEqual, utf8 } from '../../../internal/bytes.ts';
 import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
-import { haveEqualItems } from '../../../raft/typed/equal-items.ts';
+import { ItemDigest } from '../../../raft/typed/item-digest.ts';
 import { hashBytes } from '../world/trace.ts';
 import { firstDifference, formatBytes, formatResult } from './first-difference.ts';
 import { describeSharing, type ModifiedSharing } from './shared-objects.ts';
@@ -35,7 +35,13 @@ const RANDOM_ADVICE =
  * matters, their values differ after a later command.
  */
 export function isSameState(a: Uint8Array, b: Uint8Array): boolean {
-  return bytesEqual(a, b) || haveEqualItems(a, b, msgpackCodec);
+  if (bytesEqual(a, b)) return true;
+  const [first, second] = [a, b].map((bytes) => {
+    const digest = new ItemDigest(msgpackCodec);
+    digest.add(bytes);
+    return digest.hash;
+  });
+  return first !== null && first === second;
 }
 
 /** Describes an entry or batch by its indexes and last command. */

@@ -1,4 +1,4 @@
-import { isBytes, isDate } from '../../../internal/type-guards.ts';
+import { isBytes, isDate } from './type-guards.ts';
 
 /** Hashes and their sums stay below this number, so that adding two is exact. */
 const HASH_RANGE = 2 ** 48;
