@@ -14,6 +14,7 @@ export const RUNBOOKS = Object.freeze({
   divergedLog: 'docs/operations/troubleshooting.md#a-server-has-diverged',
   divergedState: 'docs/operations/troubleshooting.md#servers-have-different-state',
   fullDisk: 'docs/operations/troubleshooting.md#the-disk-is-full',
+  lateClusterID: 'docs/migration/mixed-clusters.md#wait-for-the-cluster-id',
   lostDisk: 'docs/operations/disaster-recovery.md#a-disk-is-lost',
   missingAfterMove: 'docs/operations/membership.md#a-voter-is-missing-after-a-move',
   newerRelease: 'docs/operations/upgrading.md#data-written-by-a-newer-release',
