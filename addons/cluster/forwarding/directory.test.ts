@@ -90,8 +90,8 @@ it('has no meta for a server that only speaks Raft, until it calls serveCluster'
   expect(await onB.leader()).toEqual({ id: 'a', address: a.address, meta: null });
   expect(await onB.versions()).toEqual([null, 1, null]);
   await serve(sim, a, 2);
-  expect(await onB.versions()).toEqual([2, 1, null]);
   await sim.run(1000);
+  expect(await onB.versions()).toEqual([2, 1, null]);
   expect((await onB.leader()).meta?.version).toBe(2);
 });
 
@@ -145,6 +145,32 @@ it('shares its requests among calls that overlap', async () => {
   await sim.call(a, () => Promise.all(Array.from({ length: 50 }, () => a.cluster.members())));
   expect(requests.count).toBe(2);
 });
+
+it('reuses its connections, and rarely dials a server that only speaks Raft', async () => {
+  const { sim, a, b } = await three();
+  const [onA] = [await serve(sim, a), await serve(sim, b)];
+  using dials = vi.spyOn(sim.world.network.delivery, 'connected');
+  for (let count = 0; count < 20; count += 1) expect(await onA.versions()).toEqual([1, 1, null]);
+  expect(dials.mock.calls.length).toBeLessThanOrEqual(3);
+  await serve(sim, await sim.restart(b), 2);
+  expect(await onA.versions()).toEqual([1, 2, null]);
+});
+
+it.each(['leader', 'members', 'readIndex'] as const)(
+  'does not poll for each %s() that waits',
+  async (method) => {
+    const sim = new SimulatedCluster();
+    const [a, b] = [await sim.found('a'), await sim.start('b')];
+    const wait = () => Promise.all(Array.from({ length: 200 }, () => b.cluster[method](0)));
+    const { result } = await sim.begin(b, wait);
+    await sim.run(10);
+    using timers = vi.spyOn(b.process, 'setTimer');
+    await sim.run(1000);
+    expect(timers.mock.calls.length).toBeLessThan(200);
+    await sim.call(b, () => b.cluster.join([a.address]));
+    expect(await sim.settle(result)).toHaveLength(200);
+  },
+);
 
 it('never returns an empty list before it has joined', async () => {
   const sim = new SimulatedCluster();

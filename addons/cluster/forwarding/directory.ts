@@ -1,27 +1,37 @@
 import type { Future, LeaderInfo, Server, Timeout } from '../../../index.ts';
 import { futureOf, hasCode } from '../../../raft/internal.ts';
 import { createHandler, type Handler } from '../../admin/requests/request.ts';
-import { callOnce } from '../call-once.ts';
 import type { WithMeta } from '../cluster-member.ts';
-import { addresseeOf, assertMember, dialAddress, type LocalServer } from '../local-server.ts';
+import { assertMember, type LocalServer } from '../local-server.ts';
 import { decodeMeta } from '../meta.ts';
 import { assertAddressee, META } from '../requests.ts';
 import type { LeaderRoute } from './leader-route.ts';
-import { retryCall } from './retry-policy.ts';
+import { MemberLinks } from './member-links.ts';
+import { SharedRetries } from './shared-retries.ts';
 
 /** Tells who the servers are. Each one answers for its own `meta`. */
 export class Directory<Meta> {
   readonly handler: Handler;
   readonly #local: LocalServer;
-  readonly #route: LeaderRoute;
   readonly #own: Uint8Array;
-  /** Shared by calls that overlap. A connection for each would evict those that forward writes. */
-  readonly #requests = new Map<string, Promise<Uint8Array | null>>();
+  readonly #links: MemberLinks;
+  readonly #leader: SharedRetries<LeaderInfo & WithMeta<Uint8Array>>;
+  readonly #members: SharedRetries<readonly Server[]>;
 
   constructor(local: LocalServer, route: LeaderRoute, own: Uint8Array) {
     this.#local = local;
-    this.#route = route;
     this.#own = own;
+    this.#links = new MemberLinks(local);
+    this.#leader = new SharedRetries(local, 'no leader was found', async () => {
+      const link = route.current();
+      const { id, address } = link?.leader ?? local;
+      return { id, address, meta: link ? await link.meta() : own };
+    });
+    this.#members = new SharedRetries(local, 'the members are not known', async () => {
+      // An empty list would pass every check that all members must pass.
+      assertMember(local);
+      return local.raft.status().members;
+    });
     this.handler = createHandler(META, (to) => {
       assertAddressee(local, to);
       return own;
@@ -30,43 +40,29 @@ export class Directory<Meta> {
 
   /** See `ClusterMember.leader`. */
   leader(timeout: Timeout): Future<LeaderInfo & WithMeta<Meta>> {
-    const found = retryCall(this.#local, timeout, 'no leader was found', async () => {
-      const link = this.#route.current();
-      const { id, address } = link?.leader ?? this.#local;
-      return { id, address, meta: decodeMeta<Meta>(link ? await link.meta() : this.#own) };
-    });
+    const found = this.#leader.call(timeout, (one) => ({
+      ...one,
+      meta: decodeMeta<Meta>(one.meta),
+    }));
     return futureOf(found, this.#local.clock);
   }
 
   /** See `ClusterMember.members`. */
   members(timeout: Timeout): Future<(Server & WithMeta<Meta>)[]> {
-    const local = this.#local;
+    const { id, clock } = this.#local;
     const answers = new Map<Server, Uint8Array | null>();
+    const ask = async (one: Server) =>
+      answers.set(one, one.id === id ? this.#own : await this.#links.meta(one));
     let servers: readonly Server[] = [];
-    const listed = retryCall(local, timeout, 'the members are not known', async () => {
-      // An empty list would pass every check that all members must pass.
-      assertMember(local);
-      servers = local.raft.status().members;
-      await Promise.all(servers.map(async (one) => answers.set(one, await this.#ask(one))));
-    })
+    const listed = this.#members
+      .call(timeout, (members) => {
+        servers = members;
+        return Promise.all(members.map(ask));
+      })
       .catch((error: unknown) => {
         if (servers.length === 0 || !hasCode(error, 'ERR_TIMEOUT')) throw error;
       })
       .then(() => servers.map((one) => ({ ...one, meta: decodeMeta<Meta>(answers.get(one)) })));
-    return futureOf(listed, local.clock);
-  }
-
-  async #ask(server: Server): Promise<Uint8Array | null> {
-    const local = this.#local;
-    if (server.id === local.id) return this.#own;
-    const address = dialAddress(local, server);
-    const key = `${address}\n${server.id}`;
-    const request =
-      this.#requests.get(key) ??
-      callOnce(local, address, META, addresseeOf(local, server), local.closing)
-        .catch(() => null)
-        .finally(() => this.#requests.delete(key));
-    this.#requests.set(key, request);
-    return await request;
+    return futureOf(listed, clock);
   }
 }

@@ -288,7 +288,7 @@ it('shares a request among the reads of a turn, and bounds the requests and the 
   const {
     result: [within, beyond],
   } = await sim.begin(b, last);
-  await expect(sim.settle(beyond ?? expect.unreachable())).rejects.toThrow('too many reads');
+  await expect(sim.settle(beyond ?? expect.unreachable())).rejects.toThrow('too many calls');
   expect(() => (within as ApplyFuture).index()).toThrow('not done');
 });
 

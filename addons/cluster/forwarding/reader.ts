@@ -1,14 +1,12 @@
 import type { Future, Timeout } from '../../../index.ts';
-import { RaftError } from '../../../internal/raft-error.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
-import { asError, hasCode, SettableFuture } from '../../../raft/internal.ts';
+import type { TimerHandle } from '../../../internal/time/clock.ts';
+import { asError, SettableFuture } from '../../../raft/internal.ts';
 import { SharedReads } from '../../forwarding/shared-reads.ts';
 import { assertNotRemoved, type LocalServer } from '../local-server.ts';
 import type { LeaderRoute } from './leader-route.ts';
-import { retryCall } from './retry-policy.ts';
+import { SharedRetries } from './shared-retries.ts';
 
-/** The same limit as the node has for its own reads. */
-const MAX_READS = 65_536;
 const MAX_REQUESTS = 16;
 /** A server that is removed during a read never reaches the index. */
 const REMOVAL_CHECK_MS = 1000;
@@ -18,9 +16,10 @@ export class Reader {
   readonly #local: LocalServer;
   readonly #route: LeaderRoute;
   readonly #shared: SharedReads;
-  #calls = 0;
-  /** Includes the attempts whose callers have given up, since they still hold memory. */
-  #attempts = 0;
+  readonly #retries: SharedRetries<number>;
+  /** Fails each of the attempts that wait for the local FSM. */
+  readonly #catchingUp = new Set<(error: unknown) => void>();
+  #removalCheck: TimerHandle | null = null;
 
   constructor(local: LocalServer, route: LeaderRoute) {
     const detached = captureAsyncContext();
@@ -31,44 +30,48 @@ export class Reader {
       defer: (send) => local.clock.afterIO(() => detached(send)),
       maxRequests: MAX_REQUESTS,
     });
+    const failure = 'the read was not confirmed';
+    this.#retries = new SharedRetries(local, failure, (timeout) => this.#attempt(timeout));
   }
 
   /** See `ClusterMember.readIndex`. */
   readIndex(timeout: Timeout): Future<number> {
-    const { clock } = this.#local;
     // If the result were delayed, a restore could begin to replace the state before it is read.
-    const future = new SettableFuture<number>(clock, 'paced-by-operation');
-    if (Math.max(this.#calls, this.#attempts) >= MAX_READS) {
-      const text = `too many reads are waiting (limit: ${MAX_READS}); retry later`;
-      future.fail(new RaftError('ERR_RESOURCE_EXHAUSTED', text));
-      return future;
-    }
-    this.#calls += 1;
-    future.whenSettled(() => {
-      this.#calls -= 1;
-    });
-    const failure = 'the read was not confirmed';
-    retryCall(this.#local, timeout, failure, () => this.#attempt(timeout, future)).then(
-      (index) => future.succeed(index),
-      (error: unknown) => future.fail(asError(error)),
-    );
+    const future = new SettableFuture<number>(this.#local.clock, 'paced-by-operation');
+    this.#retries
+      .call(timeout, (index) => future.succeed(index))
+      .catch((error: unknown) => future.fail(asError(error)));
     return future;
   }
 
-  async #attempt(timeout: Timeout, call: SettableFuture<number>): Promise<number> {
+  async #attempt(timeout: Timeout): Promise<number> {
     const { raft } = this.#local;
-    this.#attempts += 1;
+    if (this.#route.isLocal) return await raft.readIndex(timeout);
+    const index = await this.#shared.readIndex();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    raft.waitForApplied(index, timeout).then(resolve, reject);
+    this.#catchingUp.add(reject);
+    this.#removalCheck ??= this.#checkLater();
     try {
-      if (this.#route.isLocal) return await raft.readIndex(timeout);
-      const index = await this.#shared.readIndex();
-      for (;;) {
-        const error = await raft.waitForApplied(index, REMOVAL_CHECK_MS).error();
-        if (error === null) return index;
-        assertNotRemoved(this.#local);
-        if (call.isSettled || !hasCode(error, 'ERR_READ_TIMEOUT')) throw error;
-      }
+      await promise;
+      return index;
     } finally {
-      this.#attempts -= 1;
+      this.#catchingUp.delete(reject);
+      if (this.#catchingUp.size === 0) {
+        this.#removalCheck?.cancel();
+        this.#removalCheck = null;
+      }
     }
+  }
+
+  #checkLater(): TimerHandle {
+    return this.#local.clock.setTimer(REMOVAL_CHECK_MS, () => {
+      this.#removalCheck = this.#checkLater();
+      try {
+        assertNotRemoved(this.#local);
+      } catch (error) {
+        for (const fail of this.#catchingUp) fail(error);
+      }
+    });
   }
 }
