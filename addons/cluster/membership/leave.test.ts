@@ -264,3 +264,44 @@ it('has left if it shut down because it was removed as the leader', async () => 
   await sim.until(() => a.hasStopped);
   await expect(leave(sim, a)).resolves.toBeUndefined();
 });
+
+it('does not hand the leadership to a server that is also leaving', async () => {
+  const sim = new SimulatedCluster();
+  const config = { heartbeatTimeout: 4000, electionTimeout: 4000, leaderLeaseTimeout: 4000 };
+  const { a, b, c } = await sim.three({ config });
+  await sim.joined('d', a, { config });
+  // The servers that stay are farther away, so they answer last.
+  const near = [a.address, b.address];
+  sim.world.network.latencyMs = (...ends) => (ends.every((end) => near.includes(end)) ? 75 : 125);
+  await sim.call(a, () => a.apply('x'));
+  await sim.run(1000);
+  const term = c.raft.currentTerm();
+  const left = [];
+  for (const server of [a, b])
+    left.push(await sim.begin(server, () => server.cluster.leave(30_000)));
+  for (const { result } of left) await sim.settle(result);
+  await sim.run(1000);
+  expect(c.members).toEqual(['c', 'd']);
+  expect(c.raft.currentTerm() - term).toBeLessThanOrEqual(2);
+});
+
+/** Removes c, and adds it again as a non-voter that is slow to store that. */
+async function addedAgain(how: 'left' | 'removed') {
+  const sim = new SimulatedCluster();
+  const { a, c } = await sim.three({ config: ONE_BY_ONE });
+  await (how === 'left' ? leave(sim, c) : sim.call(a, () => a.raft.removeServer('c')));
+  await sim.run(1000);
+  await expectRemoved(sim, c);
+  await sim.joined('d', a);
+  c.host.disk.speed = { minSyncMs: 150, maxSyncMs: 150 };
+  await sim.call(a, () => a.raft.addNonvoter('c', c.address));
+  return { sim, a, c };
+}
+
+const WAYS_OUT = ['left', 'removed'] as const;
+
+it.each(WAYS_OUT)('leaves again after it %s and was added again', async (how) => {
+  const { sim, a, c } = await addedAgain(how);
+  await leave(sim, c);
+  expect(a.members).toEqual(['a', 'b', 'd']);
+});
