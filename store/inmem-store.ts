@@ -156,6 +156,9 @@ export class InmemStore implements TailReplacingLogStore, RangeReadingLogStore, 
       if (index > this.#last) this.#last = index;
     }
   }
+
+  /** Allows `await using`, although this store has nothing to close. No Go equivalent. */
+  async [Symbol.asyncDispose](): Promise<void> {}
 }
 
 /**

@@ -169,6 +169,11 @@ export class InmemTransport implements LoopbackTransport, WithDisconnectHandler 
     for (const peer of peers) peer.#disconnectHandler({ id: '', address: this.#localAddr });
   }
 
+  /** Closes the transport at the end of an `await using` block. No Go equivalent. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   async appendEntriesPipeline(_id: ServerID, target: ServerAddress): Promise<AppendPipeline> {
     const peer = this.#peer(target);
     const calls = new Set<Call>();

@@ -222,6 +222,11 @@ export class FakeClusterMember<
     });
   };
 
+  /** Shuts down its {@link FakeRaft} at the end of an `await using` block, which ends its jobs. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#raft[Symbol.asyncDispose]();
+  }
+
   async #whenCaughtUp(start: () => void): Promise<void> {
     const raft = this.#raft;
     this.#barrier ??= raft.asLeader(() => raft.barrier()).error();
