@@ -1,4 +1,6 @@
 /** Measures the library's calls, with clients in the servers' own processes. */
+
+import { numberField } from '../../processes/cluster/peer-process.ts';
 import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { check } from '../../processes/command-line.ts';
 import { countElections, nodeSpecs, pickFollower } from '../measure/cluster.ts';
@@ -22,7 +24,7 @@ function startMembers(): Promise<ProcessCluster> {
 }
 
 /** Compares `cluster.apply`, on the leader and on a follower, with `raft.apply`. */
-export async function measureCalls(plan: Plan): Promise<object[]> {
+export async function measureWrites(plan: Plan): Promise<object[]> {
   const cluster = await startMembers();
   try {
     const leader = await cluster.leader();
@@ -38,6 +40,49 @@ export async function measureCalls(plan: Plan): Promise<object[]> {
     ];
     const rows = await sideBySide(sides, plan);
     check((await countElections(cluster)) === 0, 'the leader changed');
+    return rows;
+  } finally {
+    await cluster.close();
+  }
+}
+
+/**
+ * Compares a follower's small calls with its forwarded writes, and with the same handler behind
+ * `node:http`. Throws if a call costs more CPU than a write, or is not twice as fast as HTTP.
+ */
+export async function measureCalls(plan: Plan): Promise<object[]> {
+  const cluster = await startMembers();
+  try {
+    const leader = await cluster.leader();
+    const port = numberField(await cluster.request(leader, 'serveBeats', {}), 'port');
+    const side = (name: string, op: string): Side => ({
+      name,
+      pids: cluster.processes.map(({ pid }) => pid),
+      write: (load, seconds) =>
+        cluster.request(pickFollower(cluster, leader), op, { ...load, seconds, port }),
+    });
+    const sides = [
+      side('cluster.apply', 'clusterBench'),
+      side('node:http', 'httpBench'),
+      side('cluster.call', 'callBench'),
+      side('cluster.call, using its signal', 'signalBench'),
+    ];
+    const rows = await sideBySide(sides, plan, [
+      { size: 100, concurrency: 64, warmUpWrites: 30_000 },
+    ]);
+    check((await countElections(cluster)) === 0, 'the leader changed');
+    const [write, http, ...calls] = rows;
+    const figures = JSON.stringify(rows);
+    for (const call of calls) {
+      check(
+        call['CPU µs/op'] <= (write?.['CPU µs/op'] ?? 0),
+        `a call costs more than a write: ${figures}`,
+      );
+      check(
+        call['ops/s'] >= 2 * (http?.['ops/s'] ?? 0),
+        `calls are not twice as fast as HTTP: ${figures}`,
+      );
+    }
     return rows;
   } finally {
     await cluster.close();

@@ -3,13 +3,17 @@ import { sampleLoad } from '../measure/load.ts';
 import { median, ratioOfMedians } from '../statistics.ts';
 
 /** The writes to measure: their size in bytes, the clients, and how many writes warm up V8. */
-const LOADS = [
+const LOADS: readonly Load[] = [
   { size: 100, concurrency: 32, warmUpWrites: 15_000 },
   { size: 100_000, concurrency: 32, warmUpWrites: 300 },
-] as const;
+];
 
-/** One of {@link LOADS}. */
-type Load = (typeof LOADS)[number];
+/** See {@link LOADS}. */
+interface Load {
+  readonly size: number;
+  readonly concurrency: number;
+  readonly warmUpWrites: number;
+}
 
 /** How long each way of writing is measured. */
 export interface Plan {
@@ -34,10 +38,10 @@ async function warmUp(side: Side, load: Load, { seconds }: Plan): Promise<void> 
 }
 
 /** Measures the sides in alternating rounds, and compares their CPU time with the first one's. */
-export async function sideBySide(sides: readonly Side[], plan: Plan): Promise<object[]> {
+export async function sideBySide(sides: readonly Side[], plan: Plan, loads = LOADS) {
   const rows = [];
   const length = { warmUpSeconds: 0, seconds: plan.seconds };
-  for (const load of LOADS) {
+  for (const load of loads) {
     for (const side of sides) await warmUp(side, load, plan);
     const results = sides.map((side) => ({ side, costs: [] as number[], rates: [] as number[] }));
     for (let round = 0; round < plan.rounds; round += 1) {
@@ -52,8 +56,8 @@ export async function sideBySide(sides: readonly Side[], plan: Plan): Promise<ob
       rows.push({
         bytes: load.size,
         side: side.name,
-        'writes/s': Math.round(median(rates)),
-        'CPU µs/write': Number(median(costs).toFixed(1)),
+        'ops/s': Math.round(median(rates)),
+        'CPU µs/op': Number(median(costs).toFixed(1)),
         'CPU ratio': `${middle.toFixed(2)} (${low.toFixed(2)}–${high.toFixed(2)})`,
       });
     }

@@ -1,6 +1,12 @@
 /** The requests of a peer that runs with `--cluster`. */
+import { once } from 'node:events';
+import { Agent, createServer, request as post } from 'node:http';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { type ClusterMember, serveCluster } from '../../../addons/cluster/index.ts';
+import {
+  type CallContext,
+  type ClusterMember,
+  serveCluster,
+} from '../../../addons/cluster/index.ts';
 import { measureLoad } from './bench.ts';
 import type { PeerNode } from './node.ts';
 import type { Request, Service } from './request.ts';
@@ -28,9 +34,56 @@ async function overload(cluster: ClusterMember, request: Request): Promise<objec
   return outcomes;
 }
 
+const HOST = { id: 'host-1', address: '10.0.0.1:50002', load: 17 };
+const lastBeats = new Map<string, number>();
+
+/** The handler that the benchmark reaches through `cluster.call`, and through HTTP. */
+async function beat(host: typeof HOST) {
+  lastBeats.set(host.id, performance.now());
+  return { ttl: 5000 };
+}
+
+/** Like {@link beat}, but it pays for a signal, which is created on demand. */
+function beatWithSignal(host: typeof HOST, { signal }: CallContext) {
+  signal.throwIfAborted();
+  return beat(host);
+}
+
+/** Reads JSON with events, which is the fastest way. */
+function readJSON(message: NodeJS.ReadableStream): Promise<typeof HOST> {
+  return new Promise((resolve, reject) => {
+    let text = '';
+    message.setEncoding('utf8').on('error', reject);
+    message.on('data', (chunk) => (text += chunk)).on('end', () => resolve(JSON.parse(text)));
+  });
+}
+
+async function serveBeats(): Promise<object> {
+  const server = createServer(async (incoming, response) => {
+    response.end(JSON.stringify(await beat(await readJSON(incoming))));
+  });
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  return { port: Object(server.address()).port };
+}
+
+function postBeat(agent: Agent, port: number): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const options = { agent, host: '127.0.0.1', port, method: 'POST' };
+    post(options, (response) => resolve(readJSON(response)))
+      .on('error', reject)
+      .end(JSON.stringify(HOST));
+  });
+}
+
+function measure(request: Request, operation: () => PromiseLike<unknown>) {
+  const load = { clients: request.number('concurrency'), seconds: request.number('seconds') };
+  return measureLoad({ ...load, warmUpSeconds: 0 }, operation);
+}
+
 /** Calls `serveCluster`, and returns the requests that go through it. */
 export function serveMember({ raft, state }: PeerNode): Service['ops'] {
-  const cluster = serveCluster(raft);
+  const cluster = serveCluster(raft, { calls: { beat, beatWithSignal } });
+  const agent = new Agent({ keepAlive: true });
   const ops = {
     async init(request: Request) {
       await cluster.init(seedsOf(request), request.timeout);
@@ -51,8 +104,14 @@ export function serveMember({ raft, state }: PeerNode): Service['ops'] {
     },
     clusterBench(request: Request) {
       const data = new Uint8Array(request.number('size'));
-      const load = { clients: request.number('concurrency'), seconds: request.number('seconds') };
-      return measureLoad({ ...load, warmUpSeconds: 0 }, () => cluster.apply(data));
+      return measure(request, () => cluster.apply(data));
+    },
+    callBench: (request: Request) => measure(request, () => cluster.call('beat', HOST)),
+    signalBench: (request: Request) => measure(request, () => cluster.call('beatWithSignal', HOST)),
+    serveBeats,
+    httpBench(request: Request) {
+      const port = request.number('port');
+      return measure(request, () => postBeat(agent, port));
     },
     overload: (request: Request) => overload(cluster, request),
   };
