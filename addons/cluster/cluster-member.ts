@@ -82,6 +82,16 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    *   if a seed does not respond, `ERR_INVALID_ADDRESS` if a seed is malformed or its server
    *   advertises another address, as behind a load balancer, `ERR_INVALID_ARGUMENT` if there are no
    *   seeds, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
+   *
+   * @example
+   * ```ts
+   * import type { ClusterMember } from 'quorate/cluster';
+   *
+   * export async function start(cluster: ClusterMember, seeds: string[]) {
+   *   if (process.argv.includes('--init')) await cluster.init(seeds);
+   *   await cluster.join(seeds);
+   * }
+   * ```
    */
   init(seeds: Seeds, timeout?: Timeout): Future<void>;
 
@@ -97,6 +107,15 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    *   it is a copy or an empty namesake of a member at another address, `ERR_PERMISSION_DENIED`,
    *   `ERR_UNAUTHENTICATED`, `ERR_INVALID_ADDRESS`, `ERR_INVALID_CONFIGURATION`, `ERR_TIMEOUT`,
    *   `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
+   *
+   * @example
+   * ```ts
+   * import type { ClusterMember } from 'quorate/cluster';
+   *
+   * export async function startReadReplica(cluster: ClusterMember) {
+   *   await cluster.join(['db-1:7000', 'db-2:7000', 'db-3:7000'], { nonvoter: true });
+   * }
+   * ```
    */
   join(seeds: Seeds, options?: JoinOptions): Future<void>;
 
@@ -113,6 +132,19 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    * - unknown: `ERR_OUTCOME_UNKNOWN`
    * - applied: `ERR_NOT_CLONEABLE`, if the response cannot be encoded, exceeds about 2 MiB, or
    *   would make the leader hold more than 1 GiB of responses for its followers
+   *
+   * @example
+   * ```ts
+   * import { FakeClusterMember, FakeRaft, MockFSM } from 'quorate/testing';
+   *
+   * await using cluster = new FakeClusterMember(new FakeRaft(new MockFSM()));
+   * cluster.failNextApply('response-lost');
+   * const error = await cluster.apply(Uint8Array.of(1)).error();
+   * console.log(error?.outcome); // only 'not-applied' is always safe to retry
+   * ```
+   * ```text
+   * unknown
+   * ```
    */
   apply(command: Uint8Array | null, timeout?: Timeout): ApplyFuture;
 
@@ -127,6 +159,19 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    *   handler; `ERR_INVALID_COMMAND` or `ERR_COMMAND_TOO_LARGE` for the argument
    * - unknown: `ERR_OUTCOME_UNKNOWN`, or the error of an `apply` that the handler did not catch
    * - applied: what the handler threw, with its name, message and code; `ERR_NOT_CLONEABLE`
+   *
+   * @example
+   * ```ts
+   * import { FakeClusterMember, FakeRaft, MockFSM } from 'quorate/testing';
+   *
+   * await using cluster = new FakeClusterMember(new FakeRaft(new MockFSM()), {
+   *   calls: { beat: (host: string) => ({ host, ttl: 5000 }) },
+   * });
+   * console.log(await cluster.call('beat', 'web-1', 1000));
+   * ```
+   * ```text
+   * { host: 'web-1', ttl: 5000 }
+   * ```
    */
   call<Name extends keyof Calls & string>(
     name: Name,
@@ -141,6 +186,16 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    * @returns a future for the index that the FSM has reached. Every failure is safe to retry:
    *   `ERR_TIMEOUT`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`, `ERR_RESOURCE_EXHAUSTED`, `ERR_REMOVED`, or
    *   `ERR_UNSUPPORTED_PROTOCOL` if the leader is a Go server or has not called `serveCluster`
+   *
+   * @example
+   * ```ts
+   * import type { ClusterMember } from 'quorate/cluster';
+   *
+   * export async function get(cluster: ClusterMember, state: Map<string, string>, key: string) {
+   *   await cluster.readIndex();
+   *   return state.get(key);
+   * }
+   * ```
    */
   readIndex(timeout?: Timeout): Future<number>;
 
@@ -150,7 +205,21 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    *
    * @param timeout default: 10,000
    * @returns a future. `meta` is `null` if the leader runs Go, an older release, or no
-   *   `serveCluster`. Errors: `ERR_TIMEOUT`, `ERR_REMOVED`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
+   *   `serveCluster`. Errors: `ERR_TIMEOUT`, `ERR_REMOVED`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`,
+   *   `ERR_RESOURCE_EXHAUSTED`
+   *
+   * @example
+   * ```ts
+   * import { FakeClusterMember, FakeRaft, MockFSM } from 'quorate/testing';
+   *
+   * await using cluster = new FakeClusterMember(new FakeRaft(new MockFSM()), {
+   *   meta: { http: 'db-1:8080' },
+   * });
+   * console.log((await cluster.leader()).meta?.http); // where to redirect a client
+   * ```
+   * ```text
+   * db-1:8080
+   * ```
    */
   leader(timeout?: Timeout): Future<LeaderInfo & WithMeta<Meta>>;
 
@@ -161,7 +230,21 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    * @param timeout default: 10,000
    * @returns a future. `meta` is `null` for a server that cannot tell, is silent for 2 seconds, or
    *   has not answered by the timeout. Errors: `ERR_TIMEOUT` if this server has not joined,
-   *   `ERR_REMOVED`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`
+   *   `ERR_REMOVED`, `ERR_ABORTED`, `ERR_RAFT_SHUTDOWN`, `ERR_RESOURCE_EXHAUSTED`
+   *
+   * @example
+   * ```ts
+   * import { FakeClusterMember, FakeRaft, MockFSM } from 'quorate/testing';
+   *
+   * await using cluster = new FakeClusterMember(new FakeRaft(new MockFSM()), {
+   *   meta: { version: 3 },
+   * });
+   * const members = await cluster.members();
+   * console.log(members.every(({ meta }) => meta !== null && meta.version >= 3));
+   * ```
+   * ```text
+   * true
+   * ```
    */
   members(timeout?: Timeout): Future<(Server & WithMeta<Meta>)[]>;
 
@@ -175,12 +258,27 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    *
    * @returns the job's result, if it returned without being aborted; it then does not run again.
    *   Resolves to `undefined` once the node shuts down and the job has returned. Never rejects
+   *
+   * @example
+   * ```ts
+   * import { setTimeout as sleep } from 'node:timers/promises';
+   * import type { ClusterMember } from 'quorate/cluster';
+   *
+   * export function tickEverySecond(cluster: ClusterMember) {
+   *   return cluster.whileLeader(async (signal) => {
+   *     for (;;) {
+   *       await cluster.apply(Buffer.from('tick'), signal);
+   *       await sleep(1000, null, { signal });
+   *     }
+   *   });
+   * }
+   * ```
    */
   whileLeader<T>(job: (signal: AbortSignal) => MaybePromise<T>): Promise<T | undefined>;
 
   /**
-   * Hands over the leadership, removes this server, and resolves once that has committed, or at once
-   * if it already has. The node keeps running, whatever `shutdownOnRemove` says, so shut it down
+   * Hands over the leadership, removes this server, and resolves once that has committed, even if
+   * it did before. The node keeps running, whatever `shutdownOnRemove` says, so shut it down
    * next. It needs the same permission as a new server's join.
    *
    * @param timeout default: 10,000
@@ -188,6 +286,17 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    *   `ERR_UNSUPPORTED_PROTOCOL` if a Go server leads, `ERR_PERMISSION_DENIED`,
    *   `ERR_UNAUTHENTICATED`. After `ERR_TIMEOUT`, `ERR_ABORTED` or `ERR_RAFT_SHUTDOWN`, the removal
    *   may still commit
+   *
+   * @example
+   * ```ts
+   * import type { Raft } from 'quorate';
+   * import type { ClusterMember } from 'quorate/cluster';
+   *
+   * export async function scaleDown(raft: Raft, cluster: ClusterMember) {
+   *   await cluster.leave(30_000);
+   *   await raft.shutdown();
+   * }
+   * ```
    */
   leave(timeout?: Timeout): Future<void>;
 }
