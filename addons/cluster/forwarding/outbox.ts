@@ -77,6 +77,8 @@ export abstract class Outbox {
   protected isFinal(error: Error): boolean {
     // A restore is meant to discard the commands that came before it.
     if (isFinal(error) || hasCode(error, 'ERR_ABORTED_BY_RESTORE')) return true;
+    // A full cluster may need an operator, and retries would hold back the commands that free space.
+    if (hasCode(error, 'ERR_NO_SPACE')) return true;
     return INVALID_COMMAND_CODES.includes(codeOf(error));
   }
 
