@@ -50,6 +50,8 @@ export type SessionInput =
       readonly kind: 'refused';
       readonly attempt: number;
       readonly number: number;
+      /** More commands that it rejected for the same reason. */
+      readonly others?: readonly number[];
       readonly error: Error;
     }
   /** The leader was too busy for this entry and later ones, but accepted those before it. */
@@ -169,7 +171,7 @@ export class ClientSession {
         if (input.attempt === this.#attempt) this.#backOff();
         return;
       case 'refused':
-        if (input.attempt === this.#attempt) this.#onRejected(input.number, input.error);
+        if (input.attempt === this.#attempt) this.#onRejected(input);
         return;
       case 'busy':
         return this.#onBusy(input.entry);
@@ -320,10 +322,14 @@ export class ClientSession {
    * command, so the caller is not notified yet. A no-op is sent with the same sequence number, and
    * whichever entry is applied first decides the outcome.
    */
-  #onRejected(number: number, error: Error): void {
+  #onRejected({ number, others = [], error }: Extract<SessionInput, { kind: 'refused' }>): void {
     const pending = this.#inFlight.at(number - this.#oldest());
     if (pending === undefined) return this.#backOff();
     pending.refusal = error;
+    for (const other of others) {
+      const later = this.#inFlight.at(other - this.#oldest());
+      if (later !== undefined) later.refusal = error;
+    }
     this.#resend();
   }
 
