@@ -19,10 +19,10 @@ async function readDisk(path: string): Promise<DiskSpace | null> {
 }
 
 /** Measures the file system of `path`. Resolves with `null` if that fails, hangs or reports zero. */
-export function measureDisk(path: string): Promise<DiskSpace | null> {
+export function measureDisk(path: string, timeoutMs = TIMEOUT_MS): Promise<DiskSpace | null> {
   if (hungPaths.has(path)) return Promise.resolve(null);
   const { promise, resolve } = Promise.withResolvers<DiskSpace | null>();
-  const timer = unstoppableTimers(systemClock).setTimer(TIMEOUT_MS, () => {
+  const timer = unstoppableTimers(systemClock).setTimer(timeoutMs, () => {
     hungPaths.add(path);
     resolve(null);
   });
