@@ -331,7 +331,7 @@ const encodingChecks: Checks<TransportPair> = {
     assertRoundTrip(
       server,
       new RequestVoteRequest({ rpcHeader: { ...markedHeader, knownServers }, term: 1 }),
-      new RequestVoteResponse({ rpcHeader: markedHeader, term: 1 }),
+      new RequestVoteResponse({ rpcHeader: { ...markedHeader, knownServers }, term: 1 }),
       (args) => caller.requestVote('id', server.localAddr(), args),
     ),
 
@@ -340,7 +340,7 @@ const encodingChecks: Checks<TransportPair> = {
     await assertRoundTrip(
       server,
       new RequestPreVoteRequest({ rpcHeader: { ...markedHeader, knownServers }, term: 1 }),
-      new RequestPreVoteResponse({ rpcHeader: markedHeader, term: 1 }),
+      new RequestPreVoteResponse({ rpcHeader: { ...markedHeader, knownServers }, term: 1 }),
       (args) => caller.requestPreVote('id', server.localAddr(), args),
     );
   },

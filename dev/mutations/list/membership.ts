@@ -123,6 +123,25 @@ export const membershipMutants: readonly Mutant[] = [
     test: 'raft/core/replication/lost-disk.test.ts',
   },
   {
+    name: 'founder-gets-no-list',
+    title: 'a founder that no leader has reached takes an emptied voter for another founder',
+    file: 'raft/core/membership/emptied-voters.ts',
+    find: 'if (isMember && leadership === null) return self.header;',
+    replace: 'return self.header;',
+    search: 'raft',
+    test: 'raft/test/membership/emptied-voter.test.ts',
+  },
+  {
+    name: 'old-server-blocks-rebuild',
+    title:
+      'the founders of a rebuilt cluster learn from an old server that they are emptied voters',
+    file: 'raft/core/membership/emptied-voters.ts',
+    find: 'if (isMember && leadership === null) return self.header;',
+    replace: '',
+    search: 'raft',
+    test: 'raft/test/membership/emptied-voter.test.ts',
+  },
+  {
     name: 'responder-id-unchecked',
     title: 'a response is accepted from the wrong server',
     file: 'raft/core/validate/sender-identity.ts',

@@ -250,6 +250,67 @@ describe('a voter that restarts empty under its old ID', () => {
   });
 });
 
+describe('a founder that no leader has reached', () => {
+  /** Bootstraps three founders. c can dial the others, which cannot reach it. */
+  async function founded(preVoteDisabled = false) {
+    const nodes = new TestCluster();
+    const [a, b, c] = [nodes.add(), nodes.add(), nodes.add({ config: { preVoteDisabled } })];
+    const founders = listOf(a, b, c);
+    for (const node of [a, b, c]) await bootstrap(node, founders);
+    nodes.connect([a, b]);
+    for (const node of [a, b]) await node.start();
+    const leader = await nodes.leader([a, b]);
+    await nodes.time.result(leader.raft.apply(utf8('precious')));
+    await nodes.time.pass(100);
+    return { nodes, time: nodes.time, leader, follower: leader === a ? b : a, c, founders };
+  }
+
+  it.each([
+    { isRemoved: true, again: false, preVoteDisabled: false },
+    { isRemoved: true, again: true, preVoteDisabled: false },
+    { isRemoved: true, again: false, preVoteDisabled: true },
+    { isRemoved: false, again: true, preVoteDisabled: false },
+  ])(
+    'forms no cluster with an emptied voter: %o',
+    async ({ isRemoved, again, preVoteDisabled }) => {
+      const { nodes, time, leader, follower, c, founders } = await founded(preVoteDisabled);
+      if (isRemoved) await time.result(leader.raft.removeServer(c.id));
+      const asked = isRemoved ? follower : leader;
+      c.transport.connect(asked.address, asked.transport);
+      await c.start();
+      await time.pass(1000);
+      for (const node of [leader, c]) await time.result(node.stop());
+      const emptied = await empty(nodes, follower);
+      if (again) await bootstrap(emptied, founders);
+      for (const node of [emptied, c]) await start(nodes, node);
+      await expectNoElection(nodes, emptied, c);
+      expect(c.raft.status().emptiedVoters).toEqual([emptied.id]);
+      await nodes.close();
+    },
+  );
+
+  it.each([2, 3, 4])('rebuilds a cluster of %i beside its old servers', async (count) => {
+    const nodes = await new TestCluster().start(count);
+    await nodes.leader();
+    await nodes.time.pass(100);
+    const old = [...nodes.nodes];
+    const founders = listOf(...old);
+    const majority = Math.floor(count / 2) + 1;
+    for (const node of old.slice(0, count - majority + 1)) await nodes.time.result(node.stop());
+    await nodes.time.pass(1000);
+    const rebuilt = [];
+    for (const node of old.slice(0, majority)) {
+      const founder = await empty(nodes, node);
+      await bootstrap(founder, founders);
+      await start(nodes, founder);
+      rebuilt.push(founder);
+      await nodes.time.pass(1000);
+    }
+    await nodes.time.result((await nodes.leader(rebuilt)).raft.apply(utf8('new')));
+    await nodes.close();
+  });
+});
+
 describe('the record of known servers', () => {
   it('is not needed by data from an earlier release, which is intact', async () => {
     const { nodes, time, a, b, c } = await started(3);
