@@ -3,10 +3,12 @@ import {
   CONNECTION_REFUSED,
   clusterFixture,
   LEADERLESS,
+  MEMBERS,
   type StatusOverrides,
   TIMED_OUT,
   withFollowers,
 } from '../../../dev/documentation/status-fixtures.ts';
+import { ServerSuffrage } from '../../../index.ts';
 import { adviceText } from './advice.ts';
 import { diagnoseCluster } from './diagnose.ts';
 
@@ -35,6 +37,17 @@ it('advises only to wait while every moved voter is present', () => {
   const text = describeCluster({ a, b, c });
   expect(text).toMatch(/^DOWN\nvoters-moved: a, b, c have moved\. wait: [^\n]*$/);
   expect(text).not.toMatch(/recover|reset|remove|gone/);
+});
+
+it('names a non-voter that no roll call has found, and both remedies', () => {
+  const withNonvoter = MEMBERS.map((one) =>
+    one.id === 'c' ? { ...one, suffrage: ServerSuffrage.Nonvoter } : one,
+  );
+  const node = { ...NODES, members: withNonvoter, unfound: ['c'] };
+  const text = describeCluster({ a: node, b: node, c: { ...node, ...LEADERLESS } });
+  expect(text).toContain('nonvoter-not-found: c was not found at 10.0.0.3:7400');
+  expect(text).toContain('quorate members remove 10.0.0.1:7400 c`');
+  expect(text).toContain('quorate members add --nonvoter 10.0.0.1:7400 c 10.0.0.3:7400`');
 });
 
 it('suggests the server whose roll call has found the most', () => {

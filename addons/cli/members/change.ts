@@ -54,11 +54,10 @@ async function findOutcome(
   const isInvitation = asked.isReplica && plan.action === 'add';
   const isSuperseded = ({ term, configurationIndex }: AdminStatus): boolean =>
     !isInvitation && (term > asked.term || configurationIndex > asked.configurationIndex);
-  const isDecisive = (status: AdminStatus) =>
-    isApplied(plan, status.members) || isSuperseded(status);
+  const isDecisive = (status: AdminStatus) => isApplied(plan, status) || isSuperseded(status);
   const leader = await session.waitForLeader(asked, isDecisive);
   if (leader === null) throw session.unknownOutcome('the change may still take effect', error);
-  if (isApplied(plan, leader.members)) return leader.members;
+  if (isApplied(plan, leader)) return leader.members;
   const text = `not done: ${describeMembership(leader.members, plan.id)} (${printable(error.message)})`;
   throw new Failure(Exit.Problem, `${text}\ndo: run the command again`);
 }
@@ -83,7 +82,7 @@ export async function changeMembers(
   const plan = planChange(view, requested);
   const { action, id } = plan;
   const { members } = view.leader;
-  if (isApplied(plan, members))
+  if (isApplied(plan, view.leader))
     return prompter.print(`ok: ${describeMembership(members, id)} already`);
   if (action === 'addNonvoter') await assertReachable(session, plan);
   for (const line of formatPlan(plan)) prompter.print(line);

@@ -7,7 +7,7 @@ import {
   withFollowers,
 } from '../../../dev/documentation/status-fixtures.ts';
 import { type Server, ServerSuffrage } from '../../../index.ts';
-import { adviceAfter, formatPlan, planChange } from './plan.ts';
+import { adviceAfter, formatPlan, isApplied, planChange } from './plan.ts';
 import { type View, viewOf } from './view.ts';
 
 const viewWith = (changes: StatusOverrides, members: readonly Server[] = MEMBERS) =>
@@ -25,6 +25,16 @@ it.each<[string, StatusOverrides]>([
   expect(formatPlan(planChange(view, { action: 'remove', id: 'b' })).join('\n')).toMatch(
     /CATCHING UP.*Now writes stop if one more voter fails/s,
   );
+});
+
+it.each([
+  [['d'], false],
+  [[], true],
+])('adds a listed nonvoter again only if it is unfound: %j', (unfound, isDone) => {
+  const d = { id: 'd', address: 'd:1', suffrage: ServerSuffrage.Nonvoter };
+  const view = viewWith({ a: { unfound } }, [...MEMBERS, d]);
+  const plan = planChange(view, { action: 'addNonvoter', id: 'd', address: 'd:1' });
+  expect(isApplied(plan, view.leader)).toBe(isDone);
 });
 
 it('promotes a nonvoter that started empty', () => {

@@ -90,8 +90,12 @@ export function planChange(view: View, given: RequestedChange): Plan {
   return plan;
 }
 
-/** True if `members` already reflects the planned change. */
-export function isApplied({ id, after, view }: Plan, members: readonly Server[]): boolean {
+/** True if a leader's status already reflects the planned change. */
+export function isApplied(
+  { action, id, after, view }: Plan,
+  { members, unfound }: Pick<View['leader'], 'members' | 'unfound'>,
+): boolean {
+  if (action === 'addNonvoter' && unfound.includes(id)) return false;
   const [wanted, found] = [after, members].map((list) => list.find((one) => one.id === id));
   const hasSuffrage = view.leader.isReplica || wanted?.suffrage === found?.suffrage;
   return wanted?.address === found?.address && hasSuffrage;

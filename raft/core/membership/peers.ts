@@ -8,6 +8,11 @@ import { drainReplication, endReplication } from '../replication/replication.ts'
 import { type Leadership, Progress } from '../state-parts.ts';
 import { awaitsCheck, holdUntilAdded } from './first-contact.ts';
 import { catchUpOf, finishCatchUp, serverNotReadyError } from './new-server.ts';
+import { isUnfound } from './unfound.ts';
+
+const UNFOUND =
+  'not contacting a non-voter that was not found when the voters moved, until it calls join(); ' +
+  'see docs/operations/membership.md#a-non-voter-is-missing-after-a-move';
 
 /**
  * Starts and stops replication so that it matches the latest configuration. Go:
@@ -20,6 +25,10 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
     const known = leadership.peers.get(server.id);
     if (known?.server.address === server.address) {
       known.server = server;
+      continue;
+    }
+    if (known === undefined && isUnfound(node, server)) {
+      node.logger.warn({ peer: server.id, address: server.address }, UNFOUND);
       continue;
     }
     if (known === undefined) {

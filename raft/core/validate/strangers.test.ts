@@ -62,7 +62,11 @@ it.each<[string, RPCRequest, ((node: NodeState) => unknown)?]>([
     'a member on its own roster',
     append(),
     ({ addresses }) => {
-      addresses.roster = { addresses: new Map([['b', ELSEWHERE.address]]), gone: new Set() };
+      addresses.roster = {
+        addresses: new Map([['b', ELSEWHERE.address]]),
+        gone: new Set(),
+        unfound: null,
+      };
     },
   ],
 ])('accepts %s', (_, request, prepare) => {

@@ -14,3 +14,11 @@ it.each([
   expect(known).toEqual({ isNew: true, voters: ['a'] });
   expect(utf8ToString(await stable.get(KNOWN_SERVERS.key))).toBe('{"isNew":true,"voters":["a"]}');
 });
+
+it('reads the non-voters that a roll call did not find', async () => {
+  const stable = new InmemStore();
+  const record = '{"isNew":false,"voters":["a"],"unfound":[{"id":"z","address":"z:1"}]}';
+  await stable.set(KNOWN_SERVERS.key, utf8(record));
+  const { unfound } = await readKnownServers(stable, { lastIndex: 9, snapshotIndex: 0 });
+  expect(unfound).toEqual([{ id: 'z', address: 'z:1' }]);
+});
