@@ -11,7 +11,7 @@ import type { LocalServer } from '../local-server.ts';
 import { identityOf } from '../requests.ts';
 import { keepTrying } from './keep-trying.ts';
 import { askAll, askingOnce } from './originals.ts';
-import { isOurs, type RollCall, toFound } from './roll-call.ts';
+import { findUnserved, isOurs, type RollCall, toFound } from './roll-call.ts';
 
 function requireVoter({ raft }: LocalServer, id: ServerID): Server {
   const member = findMember(raft.status().members, id);
@@ -60,9 +60,12 @@ export function goneHandler(local: LocalServer, rollCall: RollCall): Handler {
     const addresses = roll.found.flatMap(({ id, address }) => (id === local.id ? [] : address));
     // A voter that the seeds omit may still run at its listed address, and may have a majority.
     const listed = voters.map(({ address }) => address);
-    const running = await askAll([...addresses, ...listed], askingOnce(local, local.closing));
+    const all = [...addresses, ...listed];
+    const asking = askingOnce(local, local.closing);
+    const running = await askAll(all, asking);
+    const unserved = await findUnserved(local, all, asking);
     const found = [identityOf(local), ...running.filter((peer) => isOurs(local, peer))];
-    assertComplete(local, { found: found.map(toFound), gone });
+    assertComplete(local, { found: [...found.map(toFound), ...unserved], gone });
     await keepTrying(local, {
       timeout: GONE_TIMEOUT_MS,
       failure: 'no leader has listed the new addresses',

@@ -184,6 +184,51 @@ describe('a move that loses its leader', () => {
   });
 });
 
+describe('voters beside a Go voter', () => {
+  /** Forms a cluster of a, b and g, in which g has missed a write. */
+  async function besideGo() {
+    const cluster = await setUp('ab');
+    const { sim, servers } = cluster;
+    const [a] = servers;
+    if (a === undefined) throw new Error('expected a server');
+    const g = await sim.start('g', { serves: 'go' });
+    await sim.call(a, () => a.raft.addVoter('g', g.address));
+    await sim.run(100);
+    g.host.crash('kill');
+    await sim.call(a, () => a.raft.barrier());
+    return { ...cluster, g };
+  }
+
+  it.each(['ba', 'xy'])('return from ab to %s', async (places) => {
+    const { sim, g, move, joinAll, expectWhole } = await besideGo();
+    const running = await move(places);
+    const seeds = addressesOf([...running, await sim.restart(g)]);
+    expect(await (await joinAll(running, seeds))()).toEqual([null, null]);
+    await expectWhole(running);
+  });
+
+  it.each(['has moved', 'is empty', 'is not a seed'])('wait for it if it %s', async (problem) => {
+    const { sim, g, move, joinAll } = await besideGo();
+    const running = await move('xy');
+    if (problem === 'is empty') g.host.wipe('kill');
+    const go = await sim.restart(g, problem === 'has moved' ? 'sim:w' : g.address);
+    const seeds = addressesOf(problem === 'is not a seed' ? running : [...running, go]);
+    const [error] = await (await joinAll(running, seeds, 6000))();
+    expect(error?.message).toContain('Missing: g');
+  });
+
+  it('cannot be told that it is gone while it runs', async () => {
+    const { sim, g, move, joinAll } = await besideGo();
+    const running = await move('xy');
+    const [first = g] = running;
+    await sim.restart(g);
+    await joinAll(running, addressesOf(running));
+    await sim.run(3000);
+    const gone = { clusterID: first.raft.clusterID(), ids: ['g'] };
+    await expect(sim.request(first, NAME_GONE, gone)).rejects.toThrow('g is running with its data');
+  });
+});
+
 describe('a cloned cluster', () => {
   it('finds its originals, and does not campaign', async () => {
     const { sim, servers, joinAll, expectWhole } = await setUp();
