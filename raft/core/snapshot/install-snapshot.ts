@@ -64,7 +64,7 @@ export const onInstallSnapshot: Handler<'installSnapshot'> = (
   followLeader(node, request, now, out);
   // Skip log comparison: the leader has compacted the entries that `comparisonStart` would request,
   // and could only resend this snapshot.
-  node.comparedLeader = node.leaderID;
+  node.comparedLeader = { id: node.leaderID, address: node.leaderAddress };
 
   const replacesOurs = isNewerThanSnapshot(node, request.lastLogIndex, request.lastLogTerm);
   if (request.lastLogIndex <= node.lastApplied && !replacesOurs) {
