@@ -34,6 +34,11 @@ export class CallHistory {
     this.#checkDenied(command);
   }
 
+  /** Records that a restore has succeeded, after which every call must see its position. */
+  restored(position: number): void {
+    this.#seen = Math.max(this.#seen, position);
+  }
+
   /** Begins a write. Call the result when it has ended. */
   write(command: string): (outcome: ApplyOutcome, response: unknown) => void {
     const seenBefore = this.#seen;
@@ -49,7 +54,7 @@ export class CallHistory {
     };
   }
 
-  /** Begins a read. Call the result with the number of commands that it found. */
+  /** Begins a read. Call the result with the position that it found. */
   read(reader: string): (length: number) => void {
     const seenBefore = this.#seen;
     return (length) => {

@@ -20,6 +20,10 @@ export class Machines {
   readonly successors = new Set<SimNode>();
   /** The servers of which a copy has ever run. */
   readonly copied = new Set<ServerID>();
+  /** The machines whose server is to leave, until it has. */
+  readonly leaving = new Set<SimNode>();
+  /** The machine that runs a Go server. It keeps its address and its disk. */
+  go: Host | null = null;
   readonly #ids = new Map<NodeView, ServerID>();
   /** The addresses that servers without a copy have left. */
   readonly #left = new Set<ServerAddress>();
@@ -32,6 +36,11 @@ export class Machines {
   /** The machines of the servers that ask for a vote. */
   get voters(): Host[] {
     return this.hosts.nodes.filter((host) => !this.nonvoters.has(this.idOf(host)));
+  }
+
+  /** The machines whose server calls `serveCluster`. */
+  get served(): Host[] {
+    return this.hosts.nodes.filter((host) => host !== this.go);
   }
 
   /** The addresses that were in use once, and are free now. */
@@ -69,6 +78,13 @@ export class Machines {
   bury(host: Host, kind: CrashKind): void {
     this.hosts.lose(host, kind);
     this.dead.add(this.idOf(host));
+    this.#left.add(host.address);
+  }
+
+  /** Gives up the machine of a server that has left. */
+  retire(host: Host): void {
+    this.hosts.lose(host, 'kill');
+    this.leaving.delete(host);
     this.#left.add(host.address);
   }
 

@@ -156,8 +156,8 @@ export class MoveFaults {
 
   /** A successor removes whichever member is listed at its address, so it stays until it has joined. */
   #movable(): Host[] {
-    const { hosts, successors } = this.#machines;
-    return hosts.nodes.filter((host) => !successors.has(host));
+    const { served, successors } = this.#machines;
+    return served.filter((host) => !successors.has(host));
   }
 
   #hasCopy(host: Host): boolean {

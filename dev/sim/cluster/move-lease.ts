@@ -4,6 +4,7 @@ import { RaftState } from '../../../raft/state.ts';
 import type { Invariant } from '../../../testing/sim/checker/invariant-checker.ts';
 import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import { hasMajority, voterIDs } from '../../../testing/sim/checker/reference-rules.ts';
+import type { GoneVoters } from './gone-voters.ts';
 import { movedBy } from './quorum-rule.ts';
 
 /** One lease of silence, and one until the leader checks. */
@@ -19,10 +20,8 @@ interface Move {
 /**
  * Creates the invariant that a leader steps down if it cannot commit its move. Otherwise, nobody
  * would call the roll.
- *
- * @param gone the voters that an operator has named as gone
  */
-export function moveLease(gone: ReadonlySet<ServerID>): Invariant {
+export function moveLease(gone: GoneVoters): Invariant {
   return {
     name: 'move-lease',
     source: 'invariant 42: a moving voter counts only if every voter agrees',
@@ -50,7 +49,12 @@ export function moveLease(gone: ReadonlySet<ServerID>): Invariant {
             !status.followers.some((one) => one.id === id && one.sinceLastContactMs > limitMs);
           const configuration = new Configuration([...status.members]);
           if (hasMajority(configuration, (id) => isHeard(id) && !move.ids.includes(id))) return;
-          if (voterIDs(configuration).every((id) => isHeard(id) || gone.has(id))) return;
+          if (
+            voterIDs(configuration).every(
+              (id) => isHeard(id) || gone.excusedIn(move.term).includes(id),
+            )
+          )
+            return;
           violated(`${node.id} still leads, although it cannot commit the move of ${move.ids}`);
         },
       };

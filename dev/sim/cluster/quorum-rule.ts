@@ -22,6 +22,7 @@ import {
   voterIDs,
 } from '../../../testing/sim/checker/reference-rules.ts';
 import type { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
+import type { GoneVoters } from './gone-voters.ts';
 
 /** A server at one address. */
 interface Place {
@@ -32,8 +33,9 @@ interface Place {
 /** What the rule needs to know about a run. */
 export interface RuleContext {
   idOf(machine: NodeView): ServerID;
-  /** The voters that an operator has named as gone. */
-  readonly gone: ReadonlySet<ServerID>;
+  /** True for a Go server, which counts a plain majority. */
+  isGo(machine: NodeView | undefined): boolean;
+  readonly gone: GoneVoters;
 }
 
 /** Returns the voters to which a configuration entry gives a new address. */
@@ -96,7 +98,7 @@ class QuorumRule {
     const entry = index > this.#facts.committedUpTo ? node.disk.issued.entry(index) : undefined;
     const moving = entry === undefined ? [] : movedBy(this.#facts, index, entry.term);
     const voters = this.#votes.get(`${term} ${node.address}`) ?? [];
-    if (this.#isQuorum(configuration, moving, voters)) return null;
+    if (this.#isQuorum(term, configuration, moving, voters)) return null;
     return `${node.id} won term ${term} with ${describe(voters)}, of ${describeServers(configuration)}`;
   }
 
@@ -107,12 +109,13 @@ class QuorumRule {
     if (hash === IN_SNAPSHOT || current === undefined) return null;
     const holders = this.#holdersOf(index, term);
     const moving = movedBy(facts, index, term);
-    if (this.#isQuorum(current, moving, holders)) return null;
+    const leaderTerm = facts.committedIn(index);
+    if (this.#isQuorum(leaderTerm, current, moving, holders)) return null;
     // A leader counts by its latest configuration, which follows a move only once that is committed.
     const others = moving.length > 0 ? [] : this.#configurationsAfter(index);
     const before = type === LogType.LogConfiguration && facts.committedConfiguration(index - 1);
     if (before && voterIDs(before).length === 1) others.push(before);
-    if (others.some((one) => this.#isQuorum(one, [], holders))) return null;
+    if (others.some((one) => this.#isQuorum(leaderTerm, one, [], holders))) return null;
     const what = moving.length > 0 ? `the move of ${describe(moving)}` : 'an entry';
     return `${what} was committed at ${index} by ${describe(holders)}, of ${describeServers(current)}`;
   }
@@ -151,20 +154,27 @@ class QuorumRule {
     });
   }
 
-  #isQuorum(configuration: Configuration, moving: readonly Place[], agreed: readonly Place[]) {
+  #isQuorum(
+    term: number,
+    configuration: Configuration,
+    moving: readonly Place[],
+    agreed: readonly Place[],
+  ) {
     const hasAgreed = (id: ServerID): boolean => agreed.some((place) => place.id === id);
+    const leader = this.#facts.node(this.#facts.leaderOf(term) ?? '');
+    if (this.#context.isGo(leader)) return hasMajority(configuration, hasAgreed);
     const counts = (id: ServerID): boolean =>
       !moving.some((place) => place.id === id) &&
       agreed.some((place) => place.id === id && lists(configuration, place));
     if (hasMajority(configuration, counts)) return true;
     const isAll = voterIDs(configuration).every(
-      (id) => hasAgreed(id) || this.#context.gone.has(id),
+      (id) => hasAgreed(id) || this.#context.gone.excusedIn(term).includes(id),
     );
     return isAll && hasMajority(configuration, hasAgreed);
   }
 }
 
-/** Creates the invariant for a cluster in which every server calls `serveCluster`. */
+/** Creates the invariant for a cluster whose servers call `serveCluster`. */
 export function quorumRule(context: RuleContext): Invariant {
   return {
     name: 'quorum-rule',
@@ -183,10 +193,16 @@ export function quorumRule(context: RuleContext): Invariant {
         writeSynced(node, { kind }) {
           if (kind === 'keys') rule.recordVote(node);
         },
-        elected: (node, term) => report(rule.judgeElection(node, term)),
+        elected(node, term) {
+          context.gone.elected(term);
+          report(rule.judgeElection(node, term));
+        },
         rivaled: (node, term, leader) =>
           violated(`${leader} and ${node.id} both lead term ${term}`),
-        committed: (_node, _index, entry) => report(rule.judgeCommit(entry)),
+        committed(_node, _index, entry) {
+          report(rule.judgeCommit(entry));
+          if (entry.type === LogType.LogConfiguration) context.gone.reconfigured(entry.term);
+        },
       };
     },
   };

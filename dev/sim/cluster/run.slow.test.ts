@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { CallHistory } from './call-history.ts';
+import { GoneVoters } from './gone-voters.ts';
 import { plainMajority } from './plain-majority.ts';
 import { runCluster } from './run.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
@@ -13,8 +14,9 @@ it('violates no invariant under random faults', async () => {
   }
   const moves = ['move', 'mass-move', 'rotation', 'cut at a move', 'refused copy', 'members gone'];
   const faults = ['dead-voter', 'replaced-disk', 'long-pause', 'long-isolate'];
+  const changes = ['left', 'restore', 'migrated', 'beside Go'];
   const calls = ['reads', 'writes applied', 'writes not-applied', 'writes unknown'];
-  expect([...seen]).toEqual(expect.arrayContaining([...moves, ...faults, ...calls]));
+  expect([...seen]).toEqual(expect.arrayContaining([...moves, ...faults, ...changes, ...calls]));
 });
 
 it('reproduces a run from its seed, with or without tracing', async () => {
@@ -52,6 +54,17 @@ it.each([
     expect(a.raft.commitIndex() < a.raft.lastIndex()).toBe(waits);
   },
 );
+
+it('excuses a voter that was named as gone from one election and its move', () => {
+  const gone = new GoneVoters();
+  const end = gone.name(['c']);
+  gone.elected(2);
+  end();
+  gone.elected(3);
+  expect([gone.excusedIn(2), gone.excusedIn(3)]).toEqual([['c'], []]);
+  gone.reconfigured(2);
+  expect(gone.excusedIn(2)).toEqual([]);
+});
 
 it('reports each kind of wrong history', () => {
   const rules: string[] = [];

@@ -9,6 +9,7 @@ import type { RunningServer } from './simulated-cluster.ts';
 const BUSY_CLIENTS = 2;
 /** More commands than the send window holds. */
 const LARGE_BURST = 1100;
+const LEAVE_RETRY_MS = 500;
 
 /** What a {@link Service} shares with the rest of its run. */
 export interface ServiceContext {
@@ -17,12 +18,13 @@ export interface ServiceContext {
   /** Busy clients test forwarding, but take most of a run's time. */
   readonly isBusy: boolean;
   readonly violated: (rule: string, message: string) => void;
+  /** Called once the service has been told that its server is no longer a member. */
+  readonly left: () => void;
 }
 
 /** An application in one process. It joins on every start, and its clients call it from the start. */
 export class Service {
   readonly server: RunningServer;
-  hasJoined = false;
   /** Calls that have not ended. */
   pending = 0;
   /** Once false, the clients make no more calls. */
@@ -38,7 +40,7 @@ export class Service {
     this.#name = name;
     this.#context = context;
     this.#random = server.host.newRandom();
-    void this.#join();
+    void this.#join().then(() => this.leaveIfAsked());
     const clients = context.isBusy ? BUSY_CLIENTS : 1;
     for (let client = 0; client < clients; client += 1) void this.#runClient();
   }
@@ -59,8 +61,19 @@ export class Service {
     const { cluster, fsm } = this.server;
     const found = this.#context.history.read(this.#name);
     const error = await cluster.readIndex(timeout).error();
-    if (error === null) found(fsm.applied.length);
+    if (error === null) found(fsm.position);
     return error === null;
+  }
+
+  /** Leaves if the machine is to be given up, and tries again until that succeeds. */
+  async leaveIfAsked(): Promise<void> {
+    const { server } = this;
+    const { machines, left } = this.#context;
+    while (server.hasJoined && !server.hasStopped && machines.leaving.has(server.host)) {
+      const error = await server.cluster.leave(oneOf(this.#random, [0, 50, 3000])).error();
+      if (error === null) return left();
+      await server.process.sleep(LEAVE_RETRY_MS);
+    }
   }
 
   async #join(): Promise<void> {
@@ -73,8 +86,9 @@ export class Service {
     if (!nonvoter) void cluster.init(current, 0);
     const options = { nonvoter, replace: machines.successors.has(host) };
     const error = await cluster.join(() => [...current(), ...stale], options).error();
-    this.hasJoined = error === null;
+    this.server.hasJoined = error === null;
     if (error === null) machines.successors.delete(host);
+    else if (error.code === 'ERR_REMOVED' && machines.leaving.has(host)) this.#context.left();
     else if (error.code === 'ERR_ID_IN_USE' && machines.copied.has(id))
       history.count('refused copy');
     else if (error.code !== 'ERR_RAFT_SHUTDOWN') {
