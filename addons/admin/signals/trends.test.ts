@@ -76,3 +76,14 @@ it.each<[string, (second: number) => number, number | null]>([
   const progress = progressAfter(900, (second) => ({ diskFreeBytes: freeAt(second) }));
   expect(progress.diskFullInMs).toBe(expected);
 });
+
+it.each([
+  ['ignores a growing log that a snapshot will shrink', () => 5e8, null],
+  ['counts the space that snapshots will need', (second: number) => 95e7 - 1e6 * second, 50_000],
+])('%s in its forecast', (_, spareAt, expected) => {
+  const progress = progressAfter(900, (second) => ({
+    diskFreeBytes: 1e9 - 1e6 * second,
+    spareDiskBytes: spareAt(second),
+  }));
+  expect(progress.diskFullInMs).toBe(expected);
+});

@@ -68,6 +68,11 @@ class DiskTrend {
   }
 }
 
+/** Free space also falls with a log that a snapshot will shrink in time. Spare space does not. */
+function leftBytesOf({ spareDiskBytes, diskFreeBytes }: NodeStatus): number | null {
+  return spareDiskBytes ?? diskFreeBytes;
+}
+
 /** Detects whether an index has advanced within the last window. */
 class IndexTrend {
   #index = Number.POSITIVE_INFINITY;
@@ -110,14 +115,15 @@ export class Trends {
 
   /** Records a status sample. Call it a few times per second. */
   sample(status: NodeStatus, nowMs: number): void {
-    const { term, lastIndex, commitIndex, followers, diskFreeBytes } = status;
+    const { term, lastIndex, commitIndex, followers } = status;
     if (!this.#isWaiting(status)) this.#awaited = { index: lastIndex, sinceMs: nowMs };
     this.#committed.add(nowMs, commitIndex);
     this.#applied.add(nowMs, status.fsmIndex);
     this.#trackReplay(status, nowMs);
     this.#indexes.add(nowMs, () => ({ term, lastIndex, followers }));
-    if (diskFreeBytes === null) return;
-    for (const disk of this.#disks) disk.add(nowMs, diskFreeBytes);
+    const leftBytes = leftBytesOf(status);
+    if (leftBytes === null) return;
+    for (const disk of this.#disks) disk.add(nowMs, leftBytes);
   }
 
   /** Returns the trends as of this status. */
@@ -130,7 +136,7 @@ export class Trends {
       isApplying: this.#applied.isAdvancing(nowMs, status.fsmIndex),
       replayIndex: this.#replay.index,
       lagging: before?.value.term === status.term ? laggingOf(before.value, status) : null,
-      diskFullInMs: this.#diskFullInMs(status.diskFreeBytes, nowMs),
+      diskFullInMs: this.#diskFullInMs(leftBytesOf(status), nowMs),
     };
   }
 

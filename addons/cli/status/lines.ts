@@ -73,7 +73,10 @@ function cellsOf(row: ServerRow, diagnosis: Diagnosis): Cell[] {
     ],
     [entry(row.fsmIndex), has('apply-slow') && 'yellow'],
     [isLeader || leader === '' ? '-' : lastContact, !row.isWorking && leader !== '' && 'red'],
-    [free === null ? '?' : humanizeBytes(free), has('disk-low') && 'yellow'],
+    [
+      free === null ? '?' : humanizeBytes(free),
+      has('no-space') ? 'red' : has('disk-low') && 'yellow',
+    ],
     [certificate, has('certificate-expiring') && 'yellow'],
   ];
 }
