@@ -118,8 +118,28 @@ tests:
       - { alertname: QuorateLeaderChanges, eval_time: 45m }
   - interval: 1m
     input_series:
+      - { series: 'raft_refuses_commands{server_id="a"}', values: 0x5 1x3 0x5 }
+    alert_rule_test:
+      - { alertname: QuorateWritesRefused, eval_time: 6m }
+      - alertname: QuorateWritesRefused
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: 'critical', server_id: 'a' }
+            exp_annotations:
+              summary: 'a is the leader, and refuses writes for lack of disk space.'
+              do: 'Run "npx --no-install quorate status ADDRESS" to see which servers need how much. Enlarge their disks, or delete data through the service. No restart is needed.'
+              runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
+      - { alertname: QuorateWritesRefused, eval_time: 11m }
+  # Server a reports no spare space, b needs its free space for snapshots, and c can shrink its log.
+  - interval: 1m
+    input_series:
       - series: 'raft_disk_free_bytes{server_id="a"}'
         values: 2000000000x5 900000000x7 2000000000x5
+      - { series: 'raft_disk_free_bytes{server_id="b"}', values: 9000000000x20 }
+      - series: 'raft_disk_spare_bytes{server_id="b"}'
+        values: 2000000000x5 0x7 2000000000x5
+      - { series: 'raft_disk_free_bytes{server_id="c"}', values: 900000000x20 }
+      - { series: 'raft_disk_spare_bytes{server_id="c"}', values: 1200000000x20 }
     alert_rule_test:
       - { alertname: QuorateDiskAlmostFull, eval_time: 10m }
       - alertname: QuorateDiskAlmostFull
@@ -127,7 +147,12 @@ tests:
         exp_alerts:
           - exp_labels: { severity: 'warning', server_id: 'a' }
             exp_annotations:
-              summary: 'a has less than 1 GB of disk space left, and will stop when the disk is full.'
+              summary: 'a has less than 1 GB of disk space to spare, and takes no writes once that is used.'
+              do: 'Free space or enlarge the disk. Delete nothing in the data directory, but you can move aside/ (left by a reset) to another disk.'
+              runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
+          - exp_labels: { severity: 'warning', server_id: 'b' }
+            exp_annotations:
+              summary: 'b has less than 1 GB of disk space to spare, and takes no writes once that is used.'
               do: 'Free space or enlarge the disk. Delete nothing in the data directory, but you can move aside/ (left by a reset) to another disk.'
               runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
       - { alertname: QuorateDiskAlmostFull, eval_time: 15m }

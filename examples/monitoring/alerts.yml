@@ -27,6 +27,14 @@ groups:
           summary: '{{ $labels.server_id }} is the leader but cannot commit writes.'
           do: 'Run "npx --no-install quorate status ADDRESS" to find the failing server or link.'
           runbook: 'docs/operations/troubleshooting.md#writes-fail-or-hang'
+      - alert: QuorateWritesRefused
+        expr: raft_refuses_commands == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.server_id }} is the leader, and refuses writes for lack of disk space.'
+          do: 'Run "npx --no-install quorate status ADDRESS" to see which servers need how much. Enlarge their disks, or delete data through the service. No restart is needed.'
+          runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
       - alert: QuorateNoLeader
         expr: raft_has_leader == 0 and raft_running == 1
         for: 1m
@@ -60,11 +68,14 @@ groups:
           do: 'Search the logs for "the event loop was blocked". Then check disk and network latency.'
           runbook: 'docs/operations/troubleshooting.md#the-leader-keeps-changing'
       - alert: QuorateDiskAlmostFull
-        expr: raft_disk_free_bytes < 1e9
+        # The second line covers servers that report no spare space.
+        expr: >-
+          raft_disk_spare_bytes < 1e9
+          or (raft_disk_free_bytes < 1e9 unless raft_disk_spare_bytes >= 0)
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.server_id }} has less than 1 GB of disk space left, and will stop when the disk is full.'
+          summary: '{{ $labels.server_id }} has less than 1 GB of disk space to spare, and takes no writes once that is used.'
           do: 'Free space or enlarge the disk. Delete nothing in the data directory, but you can move aside/ (left by a reset) to another disk.'
           runbook: 'docs/operations/troubleshooting.md#the-disk-is-full'
       - alert: QuorateSnapshotsFailing
