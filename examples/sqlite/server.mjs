@@ -54,7 +54,9 @@ const server = createServer(async (request, response) => {
     response.end(`${JSON.stringify(await routes[url](request), exact)}\n`);
   } catch (error) {
     // 504 means the command may have been applied, so the client must not blindly retry.
-    response.writeHead(error.code === 'ERR_OUTCOME_UNKNOWN' ? 504 : 400).end(`${error.message}\n`);
+    if (error.code === 'ERR_OUTCOME_UNKNOWN') response.statusCode = 504;
+    else response.statusCode = error.cause?.code === 'ERR_NO_SPACE' ? 507 : 400;
+    response.end(`${error.message}\n`);
   }
 });
 await once(server.listen(portOf(id) + 1000, '127.0.0.1'), 'listening');
