@@ -1,4 +1,4 @@
-import type { Future, LeaderInfo, Server, Timeout } from '../../../index.ts';
+import type { Future, LeaderInfo, Server, ServerID, Timeout } from '../../../index.ts';
 import { futureOf, hasCode } from '../../../raft/internal.ts';
 import { createHandler, type Handler } from '../../admin/requests/request.ts';
 import type { WithMeta } from '../cluster-member.ts';
@@ -49,15 +49,19 @@ export class Directory<Meta> {
 
   /** See `ClusterMember.members`. */
   members(timeout: Timeout): Future<(Server & WithMeta<Meta>)[]> {
-    const { id, clock } = this.#local;
+    const { raft, id, clock } = this.#local;
     const answers = new Map<Server, Uint8Array | null>();
-    const ask = async (one: Server) =>
-      answers.set(one, one.id === id ? this.#own : await this.#links.meta(one));
+    const ask = async (one: Server, unfound: readonly ServerID[]) => {
+      if (one.id === id) answers.set(one, this.#own);
+      // In a clone, the original's non-voter would answer.
+      else if (!unfound.includes(one.id)) answers.set(one, await this.#links.meta(one));
+    };
     let servers: readonly Server[] = [];
     const listed = this.#members
       .call(timeout, (members) => {
         servers = members;
-        return Promise.all(members.map(ask));
+        const unfound = raft.access.moves.unfound();
+        return Promise.all(members.map((one) => ask(one, unfound)));
       })
       .catch((error: unknown) => {
         if (servers.length === 0 || !hasCode(error, 'ERR_TIMEOUT')) throw error;

@@ -70,6 +70,8 @@ describe("a clone of the voters leaves the original's non-voter alone", () => {
     expect(await joinAll(staging)).toEqual(staging.map(() => null));
     const leader = await write(staging, 'staging');
     expect(await sim.request(leader, STATUS, null)).toMatchObject({ unfound: ['z'] });
+    const members = await sim.call(leader, () => leader.cluster.members());
+    expect(members.filter(({ meta }) => meta === null)).toMatchObject([{ id: 'z' }]);
     expect([z.raft.currentTerm(), z.fsm.applied]).toEqual([term, ['shared']]);
     await write(await restart(voters), 'live');
     expect(z.fsm.applied).toEqual(['shared', 'live']);
