@@ -55,6 +55,33 @@ it.each([
   expect((await watch({}, state, state)).slice(1)).toEqual([health, health]);
 });
 
+it.each([
+  [[], ['a']],
+  [['d'], []],
+])(
+  'tests no link from a non-voter that has missed a move (unfound: %j)',
+  async (unfound, links) => {
+    const { servers } = clusterFixture({ a: { unfound } }, [...MEMBERS, NONVOTER]);
+    const tested = new Map<string, readonly string[]>();
+    await collectHealthInput(
+      {
+        known: new Routes(),
+        nowMs: () => NOW_MS,
+        query: async ({ id, address }) => {
+          const response = servers.find((one) => one.address === address)?.response ?? TIMED_OUT;
+          return { id, address, response: { ...response }, via: '' };
+        },
+        async healthCheck(from, ids) {
+          tested.set(from.id, ids);
+          throw new Error('no health check');
+        },
+      },
+      MEMBERS[0]?.address ?? '',
+    );
+    expect(tested.get('d')).toEqual(links);
+  },
+);
+
 it('does not report an outage of a cluster that it has never seen', async () => {
   expect(await watch(STOPPED, STOPPED)).toEqual(['UNKNOWN', 'UNKNOWN']);
 });

@@ -71,7 +71,7 @@ export async function takeSurvey(
 /** Runs health checks: voters test their links to other voters, and nonvoters to the leader. */
 async function runHealthChecks(
   client: SurveyClient,
-  { servers, leader, rollCall }: ClusterView,
+  { servers, leader, rollCall, reference }: ClusterView,
 ): Promise<Map<ServerID, HealthCheck>> {
   const running = servers.filter((one) => one.isMember && one.condition === 'running');
   const healthChecks = new Map<ServerID, HealthCheck>();
@@ -80,8 +80,9 @@ async function runHealthChecks(
       const others = running.filter(
         (to) => to !== from && (to === leader || (from.isVoter && to.isVoter)),
       );
-      // A link is tested at the listed address, which says nothing while members have moved.
-      const ids = rollCall === null ? others.map(({ id }) => id) : [];
+      // A link is tested at the listed address, which says nothing if `from` has missed a move.
+      const isOutdated = rollCall !== null || reference?.unfound.includes(from.id);
+      const ids = isOutdated ? [] : others.map(({ id }) => id);
       const healthCheck = await client.healthCheck(from, ids).catch(() => null);
       if (healthCheck !== null) healthChecks.set(from.id, healthCheck);
     }),
