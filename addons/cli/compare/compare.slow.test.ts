@@ -216,8 +216,8 @@ it.each([
   [false, 'DIFFERENT'],
   [true, 'WARNING'],
 ])('ignores which objects a cycle shares; behind a wrapper: %s', async (isWrapped, word) => {
-  const rates = Array.from({ length: 200 }, (_, zone) => zone);
   const cluster = await typedCluster((command, id) => {
+    const rates = Array.from({ length: 200 }, (_, zone) => zone);
     const own = id === 'a' ? rates : rates.with(0, command === 'differ' ? 1 : 0);
     const children: object[] = [];
     const root = { children };
