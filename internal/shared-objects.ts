@@ -1,5 +1,6 @@
 /** What a state machine declares about an object that occurs twice in its snapshot. */
 
+import { RaftError } from './raft-error.ts';
 import { oneOf, optional } from './validators.ts';
 
 type SharedObjects = 'keep' | 'copy' | undefined;
@@ -21,6 +22,13 @@ export interface SharingCodec {
   decodeItem(bytes: Uint8Array): unknown;
   hasSharing(item: Uint8Array): boolean;
   withSharing(rules: SharingRules): { encodeItem(item: unknown): Uint8Array };
+}
+
+/** Names both places of an object that must not occur twice, with their items. */
+export class SharingError extends RaftError {
+  constructor(message: string) {
+    super('ERR_INVALID_ARGUMENT', message);
+  }
 }
 
 /** The rules of items that no command modifies. */

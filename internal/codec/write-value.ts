@@ -48,7 +48,6 @@ export function writeValue(
   const check = new ValueValidator(limits, objects);
   try {
     const bytes = check.run(value, pack);
-    objects?.endItem();
     if (limits.isReadBack) assertDecodable(check);
     return bytes;
   } finally {

@@ -105,6 +105,13 @@ describe('without a declaration', () => {
     );
   });
 
+  it('names the items of a shared object although later items follow', async () => {
+    const items = Array.from({ length: 5000 }, (_, id) => ({ tags: [id] }));
+    await expect(bytesOf(items.with(9, { tags: Object(items[4]).tags }))).rejects.toThrow(
+      /^item 9 of the snapshot cannot be encoded: tags: the same object as tags of item 4\./,
+    );
+  });
+
   it('accepts the same objects in the next snapshot', async () => {
     const fsm = typedFSM(machineOf([{ list: [1] }]));
     const first = await persistToBytes(await fsm.snapshot());
