@@ -279,6 +279,9 @@ const faults: Record<string, Fault> = {
   'preserves the cluster ID in requests and responses': altered(({ rpcHeader }) => ({
     rpcHeader: { ...rpcHeader, clusterID: null },
   })),
+  'preserves the field that asks for a cluster ID': altered(({ rpcHeader }) => ({
+    rpcHeader: { ...rpcHeader, needsClusterID: false },
+  })),
   'preserves the header fields that reveal an emptied voter': altered(({ rpcHeader }) => ({
     rpcHeader: { ...rpcHeader, knownServers: null },
   })),

@@ -314,6 +314,16 @@ const encodingChecks: Checks<TransportPair> = {
     );
   },
 
+  'preserves the field that asks for a cluster ID': ({ caller, server }) => {
+    const header = { ...rpcHeader, needsClusterID: true };
+    return assertRoundTrip(
+      server,
+      new AppendEntriesRequest({ rpcHeader: header, term: 1, prevLogEntry: 1 }),
+      new AppendEntriesResponse({ rpcHeader: header, term: 1 }),
+      (args) => caller.appendEntries('id', server.localAddr(), args),
+    );
+  },
+
   'preserves the header fields that reveal an emptied voter': ({ caller, server }) => {
     return assertRoundTrip(
       server,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { describeFailure, runSimulation } from '../simulator.ts';
-import { migratedRun, operatorRun, rolloutRun } from './operator-runs.ts';
+import { migratedRun, migratingRun, operatorRun, rolloutRun } from './operator-runs.ts';
 
 /** Trace lines that show a procedure, or a fault that is aimed at one. */
 const EXPECTED = [
@@ -38,9 +38,16 @@ it('reaches every kind of history without a violation', async () => {
   expect(missing).toEqual([]);
 });
 
-it('maintains a cluster that has no cluster ID', async () => {
+it('maintains a cluster that starts without a cluster ID', async () => {
   for (let seed = 1; seed <= 5; seed += 1) {
     const result = await runSimulation(migratedRun(seed));
+    expect(result.violation, describeFailure(result)).toBeNull();
+  }
+});
+
+it('agrees on one cluster ID after its servers have switched between Go and two releases', async () => {
+  for (let seed = 1; seed <= 10; seed += 1) {
+    const result = await runSimulation(migratingRun(seed));
     expect(result.violation, describeFailure(result)).toBeNull();
   }
 });
