@@ -1,5 +1,5 @@
 import { execFile, spawnSync } from 'node:child_process';
-import { appendFile, mkdir, readdir, rm, rmdir, stat } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, rm, rmdir, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -24,7 +24,7 @@ process.on('exit', () => {
   for (const path of mounted) spawnSync('umount', ['--lazy', path]);
 });
 
-/** A small tmpfs, for producing real ENOSPC errors. */
+/** A small file system, for producing real ENOSPC errors. */
 export class SmallDisk {
   readonly path: string;
 
@@ -32,7 +32,7 @@ export class SmallDisk {
     this.path = path;
   }
 
-  /** Mounts a disk at `path`. Returns `null` if this process is not permitted to mount. */
+  /** Mounts a tmpfs at `path`. Returns `null` if this process is not permitted to mount. */
   static async mount(path: string, sizeBytes: number): Promise<SmallDisk | null> {
     await mkdir(path, { recursive: true });
     try {
@@ -43,6 +43,22 @@ export class SmallDisk {
     }
     mounted.add(path);
     return new SmallDisk(path);
+  }
+
+  /** Mounts a new ext4 image at `path`. Rejects if this process is not permitted to. */
+  static async mountExt4(path: string, sizeBytes: number): Promise<SmallDisk> {
+    const image = `${path}.img`;
+    await mkdir(path, { recursive: true });
+    // No blocks are reserved for root, because the servers may run as root.
+    await run('mkfs.ext4', ['-q', '-b', '4096', '-m', '0', image, `${sizeBytes / 1024}k`]);
+    await run('mount', ['-o', 'loop', image, path]).finally(() => rm(image));
+    mounted.add(path);
+    return new SmallDisk(path);
+  }
+
+  async freeBytes(): Promise<number> {
+    const { bavail, bsize } = await statfs(this.path);
+    return bavail * bsize;
   }
 
   /** Fills the free space with a ballast file and returns that file's size. */

@@ -4,6 +4,7 @@ import { Configuration, serverSuffrageToString } from '../../../raft/configurati
 import type { ApplyFuture, IndexFuture } from '../../../raft/future.ts';
 import { raftStateToString } from '../../../raft/state.ts';
 import { bench, openLoop, randomWrites } from './bench.ts';
+import { flood } from './flood.ts';
 import { calledFunctions, traceCalls, tracedCalls } from './functions.ts';
 import { outcomeOf } from './lines.ts';
 import { memory } from './memory.ts';
@@ -160,6 +161,7 @@ export const ops: ReadonlyMap<string, Op> = new Map<string, Op>([
   ['fsm', (node) => node.describeState()],
   ['dump', ({ state }) => ({ data: state.dump() })],
   ['bench', bench],
+  ['flood', flood],
   ['openLoop', openLoop],
   ['randomWrites', randomWrites],
   ['disk', setDisk],

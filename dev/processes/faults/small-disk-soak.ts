@@ -1,0 +1,150 @@
+/**
+ * Writes at full speed to three servers on small ext4 file systems, with the default settings, and
+ * kills one after another. The state stays small, so no command may be refused and no server may
+ * stop. It must be permitted to mount. Flags: `--minutes` for each command size, `--size`, `--seed`.
+ */
+import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
+import { numberField } from '../cluster/peer-process.ts';
+import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
+import { check, parseIntegerFlags, runCheck } from '../command-line.ts';
+import { PeerClients } from './clients.ts';
+import { SmallDisk } from './small-disk.ts';
+import { checkInvariants, settle } from './under-load.ts';
+
+const MIB = 2 ** 20;
+const RUNS = [
+  { size: 100, concurrency: 2048, diskBytes: 64 * MIB },
+  { size: 4096, concurrency: 512, diskBytes: 128 * MIB },
+  { size: MIB, concurrency: 32, diskBytes: 256 * MIB },
+];
+/** Each run takes three of these, so it has both stores, with and without worker snapshots. */
+const SETUPS = [
+  ['wal', 'plain'],
+  ['lmdb', 'worker'],
+  ['wal', 'worker'],
+  ['lmdb', 'plain'],
+] as const;
+/** The share of a disk that one snapshot takes. */
+const STATE_SHARE = 1 / 32;
+const FLOOD_MS = 2000;
+const POLL_MS = 100;
+const MAX_UP_MS = 30_000;
+const MAX_DOWN_MS = 5000;
+const LOG_LENGTH = 4000;
+
+type Run = (typeof RUNS)[number];
+
+class Soak {
+  readonly #cluster: ProcessCluster;
+  readonly #run: Run;
+  readonly #endMs: number;
+  #hasFailed = false;
+  applied = 0;
+  kills = 0;
+  leastFreeBytes = Number.POSITIVE_INFINITY;
+
+  constructor(cluster: ProcessCluster, run: Run, minutes: number) {
+    this.#cluster = cluster;
+    this.#run = run;
+    this.#endMs = performance.now() + minutes * 60_000;
+  }
+
+  /** Repeats all steps concurrently until the time is over, or one of them has thrown. */
+  async repeat(...steps: (() => Promise<void>)[]): Promise<void> {
+    const loops = steps.map(async (step) => {
+      while (!this.#hasFailed && performance.now() < this.#endMs) await step();
+    });
+    await Promise.all(loops).catch(async (error: unknown) => {
+      this.#hasFailed = true;
+      await Promise.allSettled(loops);
+      throw error;
+    });
+  }
+
+  async write(): Promise<void> {
+    const { size, concurrency } = this.#run;
+    const leader = await this.#cluster.leader();
+    const request = async () =>
+      this.#cluster.request(leader, 'flood', { size, concurrency, ms: FLOOD_MS });
+    // The leader may be killed.
+    const counts = await request().catch(() => ({ applied: 0, refused: 0 }));
+    this.applied += numberField(counts, 'applied');
+    check(numberField(counts, 'refused') === 0, `${leader} refused commands`);
+  }
+
+  async kill(random: Random): Promise<void> {
+    await sleep(randomInteger(random, 0, MAX_UP_MS));
+    const id = `n${randomInteger(random, 1, this.#cluster.nodes.size)}`;
+    await this.#checkRunning();
+    await this.#cluster.stop(id);
+    this.kills += 1;
+    await sleep(randomInteger(random, 0, MAX_DOWN_MS));
+    await this.#cluster.start(id);
+    await this.#cluster.waitForProgress();
+  }
+
+  async measure(disks: readonly SmallDisk[]): Promise<void> {
+    const free = await Promise.all(disks.map((disk) => disk.freeBytes()));
+    this.leastFreeBytes = Math.min(this.leastFreeBytes, ...free);
+    await sleep(POLL_MS);
+  }
+
+  async #checkRunning(): Promise<void> {
+    for (const id of this.#cluster.nodes.keys()) {
+      const { state } = await this.#cluster.request(id, 'state');
+      check(state !== 'Shutdown', `${id} has stopped`);
+    }
+  }
+}
+
+async function soak(run: Run, minutes: number, seed: number): Promise<string> {
+  const specs = [1, 2, 3].map((n): NodeSpec => {
+    const [store, fsm] = SETUPS[(seed + RUNS.indexOf(run) + n) % SETUPS.length] ?? SETUPS[0];
+    return { id: `n${n}`, kind: 'ts', args: ['--store', store, '--fsm', fsm] };
+  });
+  await using stack = new AsyncDisposableStack();
+  const cluster = stack.use(await ProcessCluster.make(specs));
+  cluster.config = {};
+  const disks: SmallDisk[] = [];
+  for (const { directory } of cluster.nodes.values()) {
+    disks.push(
+      stack.adopt(await SmallDisk.mountExt4(directory, run.diskBytes), (d) => d.unmount()),
+    );
+  }
+  await cluster.startAll();
+  await cluster.requestLeader('apply', { cmd: { op: 'bulk', bytes: STATE_SHARE * run.diskBytes } });
+  const clients = stack.adopt(new PeerClients(cluster, seededRandom(seed + 1)), (c) => c.stop());
+  const random = seededRandom(seed);
+  const load = new Soak(cluster, run, minutes);
+  try {
+    await load.repeat(
+      () => load.write(),
+      () => load.kill(random).then(() => checkInvariants(cluster, clients)),
+      () => load.measure(disks),
+    );
+    await settle(cluster, clients);
+  } catch (error) {
+    for (const [id, node] of cluster.nodes)
+      console.log(`${id}:\n${node.process?.log.slice(-LOG_LENGTH)}`);
+    throw error;
+  }
+  const count = numberField(await cluster.waitForConvergence(), 'count');
+  check(count >= load.applied, `${load.applied} commands were acknowledged, but ${count} applied`);
+  const written = `${load.applied} commands, ${Math.round((load.applied * run.size) / MIB)} MiB`;
+  const free = `${(load.leastFreeBytes / MIB).toFixed(1)} of ${run.diskBytes / MIB} MiB stayed free`;
+  return `${written}, ${load.kills} kills, ${free}`;
+}
+
+// Exit explicitly so that the exit handler unmounts the disks. Peers exit when stdin closes.
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130));
+
+await runCheck('small disks', async () => {
+  const { minutes, size, seed } = parseIntegerFlags({ minutes: 1, size: 0, seed: 1 });
+  const runs = RUNS.filter((run) => size === 0 || run.size === size);
+  check(runs.length > 0, `--size must be one of ${RUNS.map((run) => run.size).join(', ')}`);
+  for (const run of runs) console.log(`${run.size} bytes: ${await soak(run, minutes, seed)}`);
+  return 'no server stopped, and no command was refused or lost';
+});
+process.exit();
