@@ -63,6 +63,7 @@ export const PROFILE: Profile = Object.freeze({
   buffersPerSync: 128,
   transportBytes: TRANSPORT_LIMITS.maxBytes,
   timeoutScaleBytes: 0,
+  diskBytes: 0,
   retainedSnapshots: 2,
   paddingBytes: 0,
   maxCommandBytes: 1_000,

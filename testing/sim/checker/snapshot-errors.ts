@@ -1,4 +1,5 @@
 import { type Logger, silentLogger } from '../../../internal/log/logger.ts';
+import { hasCause } from '../../../raft/errors.ts';
 import type { SimDisk } from '../disk/disk.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import type { InvariantChecker } from './invariant-checker.ts';
@@ -14,8 +15,10 @@ export function checkingLogger(
 ): Logger {
   return {
     ...silentLogger,
-    error({ error }, message) {
+    error({ error, err }, message) {
       if (!process.isAlive || disk.hasFailed || disk.isCorrupt || OPEN_ERROR.test(message)) return;
+      // A snapshot that does not fit must fail.
+      if (hasCause(err, ['ERR_NO_SPACE'])) return;
       checker.violated('no-spurious-snapshot-errors', `${disk.name} ${message}: ${error}`);
     },
   };

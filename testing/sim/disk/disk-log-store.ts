@@ -28,6 +28,7 @@ export function freezeLog({ index, term, type, data, extensions, appendedAt }: L
  * methods, so replacing a tail takes two writes and persisting a vote takes three.
  */
 export class DiskStore implements LogStore, StableStore {
+  readonly measureSpace: LogStore['measureSpace'];
   readonly #disk: SimDisk;
   readonly #process: SimProcess;
   readonly #readDelayMs: number;
@@ -37,6 +38,8 @@ export class DiskStore implements LogStore, StableStore {
     this.#disk = disk;
     this.#process = process;
     this.#readDelayMs = readDelayMs;
+    const { capacity } = disk;
+    if (capacity !== null) this.measureSpace = async () => this.read(() => capacity.measureLog());
   }
 
   firstIndex(): MaybePromise<number> {

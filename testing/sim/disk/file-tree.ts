@@ -178,6 +178,15 @@ export class SimDirectory {
   /** Unsynced changes, in order. */
   #changes: Change[] = [];
 
+  /** The size of all files under it. */
+  get sizeBytes(): number {
+    let bytes = 0;
+    for (const entry of this.visible.values()) {
+      bytes += entry instanceof SimFile ? entry.visible.length : entry.sizeBytes;
+    }
+    return bytes;
+  }
+
   /** Updates entries atomically. */
   change(...change: Change): void {
     apply(this.visible, change);
@@ -244,6 +253,11 @@ export interface ResolvedPath {
 /** The files of a disk, which outlive the processes that write them. */
 export class FileTree {
   readonly #root = new SimDirectory();
+
+  /** The size of all files. */
+  get sizeBytes(): number {
+    return this.#root.sizeBytes;
+  }
 
   /** The file or directory at a path, if any. */
   find(path: string): SimEntry | undefined {

@@ -1,3 +1,4 @@
+import type { DiskSpace } from '../../../internal/files/disk-space.ts';
 import type {
   DirectoryEntry,
   EditableFile,
@@ -32,6 +33,8 @@ function parentOf(path: string): string {
  * calls complete in any order.
  */
 export class SimFileSystem implements EditableFileSystem {
+  /** Only a small disk can be measured. */
+  readonly measure?: () => Promise<DiskSpace>;
   readonly #disk: SimDisk;
   readonly #process: SimProcess;
   readonly #readDelayMs: number;
@@ -42,6 +45,13 @@ export class SimFileSystem implements EditableFileSystem {
     this.#disk = disk;
     this.#process = process;
     this.#readDelayMs = readDelayMs;
+    const { capacity } = disk;
+    if (capacity === null) return;
+    this.measure = async () => {
+      const space = capacity.measure();
+      await process.sleep(READ_MS);
+      return space;
+    };
   }
 
   /** Whether a file that was opened for reading has not been closed. */
@@ -81,6 +91,11 @@ export class SimFileSystem implements EditableFileSystem {
       name,
       isDirectory: entry instanceof SimDirectory,
     }));
+  }
+
+  async sizeOf(path: string): Promise<number> {
+    await this.#process.sleep(READ_MS);
+    return this.#files.file(path).visible.length;
   }
 
   async create(path: string): Promise<WritableFile> {
@@ -186,10 +201,12 @@ export class SimFileSystem implements EditableFileSystem {
     const early = this.#disk.drawLength(bytes.length);
     this.#disk.assertCanWriteFile();
     file.write(bytes.subarray(0, early), position);
+    this.#disk.capacity?.check();
     await this.#process.sleep(this.#disk.nextChangeMs());
     if (early === bytes.length) return;
     this.#disk.assertCanWriteFile();
     file.write(bytes.subarray(early), position + early);
+    this.#disk.capacity?.check();
   }
 
   /** Writes and syncs, with the same injected faults as a write of the log. */
@@ -209,6 +226,7 @@ export class SimFileSystem implements EditableFileSystem {
       finish();
     }
     const finish = file.overwrite(bytes, position);
+    disk.capacity?.check();
     if (fault === 'hang') return new Promise(() => {});
     await this.#process.sleep(disk.nextSyncMs() + (fault === 'stall' ? SLOW_WRITE_MS : 0));
     if (fault === 'sync-fails') throw new Error('EIO: i/o error, fdatasync');

@@ -19,6 +19,9 @@ import { freezeLog } from './disk-log-store.ts';
 import { STORE_DIRECTORY } from './file-log-tracker.ts';
 import { SimFileSystem } from './sim-file-system.ts';
 
+/** The size to which segments shrink on a small disk. */
+const MIN_SEGMENT_BYTES = 8_000;
+
 /** A stand-in for LMDB that maps each transaction to one simulated disk write. */
 class SimDatabase implements KeyDatabase {
   readonly path = STORE_DIRECTORY;
@@ -111,7 +114,8 @@ export class SimWALStore extends WALStore {
     const files = new SimFileSystem(disk, process, readDelayMs);
     const owner = String(disk.epoch);
     return trackCorruption(disk, Number.POSITIVE_INFINITY, async () => {
-      const log = await openSegments({ files, database, owner, segmentBytes });
+      const minSegmentBytes = Math.min(segmentBytes, MIN_SEGMENT_BYTES);
+      const log = await openSegments({ files, database, owner, segmentBytes, minSegmentBytes });
       const { firstIndex: first, lastIndex: last } = log;
       const [end] = last === 0 ? [] : await log.read(last, last, 0);
       disk.log.opened({ first, last, lastTerm: end?.term ?? 0 });

@@ -298,10 +298,11 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
 
   #newDisks(): [disk: SimDisk, stableDisk: SimDisk] {
     const { scheduler, checker, profile } = this.world;
-    const { diskSpeed, atomicStores, separateStores } = profile;
+    const { diskSpeed, diskBytes, atomicStores, separateStores } = profile;
     const newDisk = (): SimDisk =>
       new SimDisk(scheduler, this.random, this.id, diskSpeed, checker, !atomicStores);
     const disk = newDisk();
+    if (diskBytes > 0) disk.limitTo(diskBytes);
     return [disk, separateStores ? newDisk() : disk];
   }
 }

@@ -1,0 +1,89 @@
+import type { Random } from '../../../../internal/random.ts';
+import { DEFAULT_MAX_COMMAND_BYTES, defaultConfig } from '../../../../raft/config.ts';
+import { NODE_LIMITS, type NodeLimits } from '../../../../raft/runtime/shared/node-limits.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import type { Profile } from '../../../../testing/sim/world/profile.ts';
+import { randomStreams } from '../../../../testing/sim/world/world.ts';
+import { drawDurableShare } from '../../durable/databases.ts';
+import { drawBuilderShare } from '../builds/snapshot-builders.ts';
+import type { SimulationOptions } from '../run-options.ts';
+import { drawThreadShare } from '../threads/fsm-threads.ts';
+
+/** Fraction of the otherwise ordinary runs that have small disks. */
+const SMALL_DISK_FRACTION = 0.05;
+/** Every size is divided by this, to keep a run cheap. */
+const SCALE = 128;
+const MIB = 2 ** 20 / SCALE;
+const DURATION_MS = 3000;
+
+/** What happens in a run with small disks. */
+export interface SpacePlan {
+  /** Whether commands rewrite a small state, or grow it until it does not fit. */
+  readonly load: 'rewrites' | 'grows';
+  /** On how many disks another program takes and releases space. It never takes the reserve. */
+  readonly crowded: 'none' | 'one' | 'all';
+  /** How the cluster gets room after the faults, once the other program has released its space. */
+  readonly remedy: 'enlarge' | 'delete';
+  /** The size of the largest command. */
+  readonly commandBytes: number;
+  /** The number of commands in flight. */
+  readonly clients: number;
+  /** `Config.maxLogBytes`. */
+  readonly maxLogBytes: number;
+}
+
+function scaledLimits(): NodeLimits {
+  const sizes = Object.entries(NODE_LIMITS).filter(([name]) => name.endsWith('Bytes'));
+  const scaled = Object.fromEntries(sizes.map(([name, bytes]) => [name, bytes / SCALE]));
+  return { ...NODE_LIMITS, ...scaled };
+}
+
+function drawPlan(random: Random): SpacePlan {
+  return {
+    load: oneOf(random, ['rewrites', 'grows', 'grows'] as const),
+    crowded: oneOf(random, ['none', 'none', 'one', 'all'] as const),
+    remedy: oneOf(random, ['enlarge', 'delete'] as const),
+    commandBytes: oneOf(random, [1, 2, 4]) * MIB,
+    clients: oneOf(random, [4, 16, 32]),
+    maxLogBytes: oneOf(random, [256, 256, 16]) * MIB,
+  };
+}
+
+function drawDisks(random: Random): Partial<Profile> {
+  const { trailingLogs, snapshotInterval, snapshotThreshold } = defaultConfig();
+  const retention = { trailingLogs, snapshotIntervalMs: snapshotInterval, snapshotThreshold };
+  return {
+    ...(random.next() < 0.7 && retention),
+    nodes: oneOf(random, [3, 3, 3, 3, 1, 2, 5]),
+    diskBytes: oneOf(random, [128, 128, 256]) * MIB,
+    segmentBytes: oneOf(random, [0, 8 * MIB]),
+    limits: scaledLimits(),
+    maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES / SCALE,
+    chunkBytes: MIB,
+    buffersPerSync: 8,
+    neighbors: 0,
+    // Go never refuses a command.
+    oldNodes: false,
+  };
+}
+
+/** Returns true if the unconstrained run with this seed has small disks, unless it is special. */
+export function hasSmallDisks(seed: number): boolean {
+  return randomStreams(seed)('has small disks').next() < SMALL_DISK_FRACTION;
+}
+
+/** Returns the options of a run that writes more than its disks hold. `fixed` overrides its plan. */
+export function smallDiskRun(seed: number, fixed: Partial<SpacePlan> = {}): SimulationOptions {
+  const random = randomStreams(seed)('small disk run');
+  return {
+    seed,
+    durationMs: DURATION_MS,
+    space: { ...drawPlan(random), ...fixed },
+    profile: drawDisks(random),
+    // Frequent faults would keep the disks from filling.
+    faultIntervalMs: oneOf(random, [250, 500, 1500]),
+    durableShare: drawDurableShare(seed),
+    builderShare: drawBuilderShare(seed),
+    threadShare: drawThreadShare(seed),
+  };
+}

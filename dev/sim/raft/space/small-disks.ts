@@ -1,0 +1,119 @@
+import { reserveOf } from '../../../../internal/files/disk-space.ts';
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
+import type { DiskCapacity } from '../../../../testing/sim/disk/disk-capacity.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import type { Calls } from '../clients/calls.ts';
+import { BulkClients, isDeletion } from './bulk-clients.ts';
+import type { SpacePlan } from './small-disk-runs.ts';
+
+const RETRY_MS = 20;
+const MAX_CROWDING_MS = 1500;
+/** An enlarged disk holds every snapshot of a state that filled the old one. */
+const ENLARGEMENT = 16;
+
+/** Runs the simulation until `isDone`. Returns false if the cluster stalls first. */
+export type WaitFor = (isDone: () => boolean) => Promise<boolean>;
+
+/** Fills small disks, checks that a full cluster stays up, and that writes resume with room. */
+export class SmallDisks {
+  readonly #cluster: SupervisedCluster;
+  readonly #calls: Calls;
+  readonly #plan: SpacePlan;
+  readonly #random: Random;
+  readonly #clients: BulkClients;
+
+  constructor(cluster: SupervisedCluster, calls: Calls, plan: SpacePlan) {
+    this.#cluster = cluster;
+    this.#calls = calls;
+    this.#plan = plan;
+    this.#random = cluster.world.randomFor('small disks');
+    this.#clients = new BulkClients(cluster, calls, plan);
+    cluster.world.write?.('--', `small disks: ${JSON.stringify(plan)}`);
+  }
+
+  /** The number of large commands that failed with `ERR_NO_SPACE`. */
+  get refusals(): number {
+    return this.#clients.refusals;
+  }
+
+  /** Returns the dependencies that a process starts its node with. */
+  prepare(dependencies: NodeDependencies): NodeDependencies {
+    const { maxLogBytes } = this.#plan;
+    const config = { ...dependencies.config, maxLogBytes, freesSpace: isDeletion };
+    return { ...dependencies, config };
+  }
+
+  /** Starts the load, which ends with the fault phase. */
+  start(): void {
+    this.#clients.start();
+    const all = this.#capacities();
+    const one = oneOf(this.#random, all);
+    const crowded = { none: [], one: one ? [one] : [], all }[this.#plan.crowded];
+    for (const capacity of crowded) this.#crowd(capacity);
+  }
+
+  /** Call this once the faults have stopped. It leaves the cluster with room. */
+  async recover(waitFor: WaitFor): Promise<void> {
+    const expect = async (what: string, attempt: (done: () => void) => void): Promise<void> => {
+      let isDone = false;
+      const retry = (): void => {
+        if (isDone) return;
+        attempt(() => {
+          isDone = true;
+        });
+        this.#cluster.world.scheduler.schedule(RETRY_MS, retry);
+      };
+      retry();
+      if (!(await waitFor(() => isDone))) this.#violated('liveness-on-small-disks', what);
+    };
+    this.#checkRefusals();
+    await expect('no read succeeded on full disks', (done) => this.#read(done));
+    const { remedy } = this.#plan;
+    this.#cluster.world.write?.('--', `remedy: ${remedy}`);
+    for (const capacity of this.#capacities()) capacity.otherBytes = 0;
+    if (remedy === 'delete') {
+      await expect('deletions did not succeed', (done) => this.#clients.deleteSome() && done());
+    } else {
+      for (const capacity of this.#capacities()) capacity.totalBytes *= ENLARGEMENT;
+    }
+    await expect('writes did not resume', (done) => this.#clients.probe(done));
+  }
+
+  /** A small state must cause no refusal while a majority has its disks to itself. */
+  #checkRefusals(): void {
+    const { load, crowded } = this.#plan;
+    if (load === 'grows' || crowded !== 'none' || this.refusals === 0) return;
+    this.#violated('no-needless-refusal', `${this.refusals} commands were refused`);
+  }
+
+  #read(done: () => void): void {
+    const node = this.#cluster.newestLeader();
+    node?.process?.deliver(0, () => {
+      if (node.raft === null || this.#calls.countPending('read', node.process) > 0) return;
+      const ended = (error: Error | null) => error === null && done();
+      this.#calls.track(node, 'read', node.raft.readIndex(), { ended });
+    });
+  }
+
+  /** Another program repeatedly releases its space, or takes up to all but the reserve. */
+  #crowd(capacity: DiskCapacity): void {
+    this.#cluster.later(randomInteger(this.#random, 1, MAX_CROWDING_MS), () => {
+      const spareBytes = Math.max(0, capacity.freeBytes - reserveOf(capacity));
+      const share = oneOf(this.#random, [0, 0.5, 0.9, 1]);
+      capacity.otherBytes = share && capacity.otherBytes + Math.floor(share * spareBytes);
+      const { id } = this.#cluster.nodes.find(({ disk }) => disk.capacity === capacity) ?? {};
+      this.#cluster.world.write?.(id ?? '--', `another program uses ${capacity.otherBytes} bytes`);
+      this.#crowd(capacity);
+    });
+  }
+
+  #capacities(): DiskCapacity[] {
+    return this.#cluster.nodes.flatMap(({ disk }) => disk.capacity ?? []);
+  }
+
+  #violated(invariant: string, message: string): void {
+    this.#cluster.world.checker.violated(invariant, `${message}: ${JSON.stringify(this.#plan)}`);
+  }
+}
