@@ -186,7 +186,7 @@ it('fails a read whose entries will never arrive', async () => {
 
 it('does not fail the calls of a reset server that replays its own removal', async () => {
   const sim = new SimulatedCluster();
-  const { a, b } = await sim.three({ config: { maxAppendEntries: 1 } });
+  const { a, b } = await sim.three({ config: ONE_BY_ONE });
   await leave(sim, b);
   b.host.crash('kill');
   await writeMany(sim, a, 300);
@@ -304,4 +304,14 @@ it.each(WAYS_OUT)('leaves again after it %s and was added again', async (how) =>
   const { sim, a, c } = await addedAgain(how);
   await leave(sim, c);
   expect(a.members).toEqual(['a', 'b', 'd']);
+});
+
+it.each(WAYS_OUT)('takes calls once it has joined again after it %s', async (how) => {
+  const { sim, a, c } = await addedAgain(how);
+  await sim.call(c, () => c.cluster.join([a.address], { nonvoter: true }));
+  expect(await sim.call(c, () => c.apply('x'))).toBe(1);
+  await sim.run(1000);
+  await sim.call(a, () => a.raft.removeServer('c'));
+  await sim.run(1000);
+  await expectRemoved(sim, c);
 });
