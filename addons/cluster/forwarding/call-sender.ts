@@ -12,7 +12,7 @@ import { type Destination, Outbox } from './outbox.ts';
 import { decodeResponse } from './responses.ts';
 import type { Write } from './write.ts';
 
-/** Sends this server's calls to the leader. A call leaves the window once its handler has started. */
+/** Sends this server's calls to the leader. One whose handler is slow leaves the window. */
 export class CallSender extends Outbox {
   readonly #local: LocalServer;
   readonly #service: CallService;
@@ -47,11 +47,9 @@ export class CallSender extends Outbox {
   }
 
   protected dispatch(destination: Destination): void {
-    for (
-      let batch = this.takeBatch(destination);
-      batch.length > 0;
-      batch = this.takeBatch(destination)
-    ) {
+    for (;;) {
+      const batch = this.takeBatch(destination);
+      if (batch.length === 0) return;
       void this.#send(batch, destination);
     }
   }
@@ -79,41 +77,36 @@ export class CallSender extends Outbox {
     const firstID = this.#nextID;
     const unanswered = new Map(batch.entries());
     for (const call of batch) this.#sent.set(call, { id: this.#nextID++, link });
-    const receive = (results: readonly CommandResult[]): void => {
-      this.responses.received(Math.max(batch.length, results.length), responseBytes(results));
-      for (const call of batch.splice(0)) this.release(call, destination);
-      for (const result of results) this.#settle(unanswered, result.index, result);
+    let isInWindow = true;
+    const leaveWindow = (): void => {
+      if (isInWindow) for (const call of unanswered.values()) this.release(call, destination);
+      isInWindow = false;
     };
+    const settle = (position: number, { outcome, response, error }: CommandResult): void => {
+      const call = unanswered.get(position);
+      if (call === undefined) return;
+      unanswered.delete(position);
+      this.#sent.delete(call);
+      if (isInWindow) this.release(call, destination);
+      if (error === null) this.applied(call, 0, decodeResponse, response);
+      else if (!passOnThrown(call, outcome, error)) this.failed(call, outcome, 0, error);
+    };
+    const receive = (results: readonly CommandResult[]): void => {
+      this.responses.received(results.length || unanswered.size || 1, responseBytes(results));
+      if (results.length === 0) leaveWindow();
+      for (const result of results) settle(result.index, result);
+    };
+    // An answered call must not stay in memory for as long as the slowest of its batch.
+    const commands = () => batch.splice(0).map(({ command }) => command);
     try {
-      if (link !== null)
-        await link.call(
-          firstID,
-          batch.map(({ command }) => command),
-          receive,
-        );
-      else
-        for await (const [results] of this.#service.start(
-          firstID,
-          batch.map(({ command }) => command),
-        ))
-          receive(results);
+      if (link !== null) await link.call(firstID, commands(), receive);
+      else for await (const [results] of this.#service.start(firstID, commands())) receive(results);
       if (unanswered.size > 0) throw new RaftError('ERR_MALFORMED_MESSAGE', 'a result is missing');
     } catch (thrown) {
       // A refusal on this server is synchronous, and `dispatch` would take the same calls again.
       await undefined;
       const result = this.resultOfLost(thrown);
-      for (const call of batch) this.release(call, destination);
-      for (const position of unanswered.keys()) this.#settle(unanswered, position, result);
+      for (const position of unanswered.keys()) settle(position, result);
     }
-  }
-
-  #settle(unanswered: Map<number, Write>, position: number, result: CommandResult): void {
-    const call = unanswered.get(position);
-    if (call === undefined) return;
-    unanswered.delete(position);
-    this.#sent.delete(call);
-    const { outcome, response, error } = result;
-    if (error === null) this.applied(call, 0, decodeResponse, response);
-    else if (!passOnThrown(call, outcome, error)) this.failed(call, outcome, 0, error);
   }
 }

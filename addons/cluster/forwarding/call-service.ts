@@ -26,6 +26,8 @@ const MAX_ARGUMENT_BYTES = 64 * 1024 * 1024;
 
 /** The unanswered calls of one connection, or of this server, by ID. */
 type Runs = Map<number, CallRun>;
+/** `left` counts the results that have not been yielded. */
+type Batch = { readonly finished: CommandResult[]; left: number; wake: () => void };
 type Results = AsyncIterable<readonly [results: CommandResult[], isLast: boolean]>;
 
 async function* toFrames(batch: Results): StreamedResult['parts'] {
@@ -109,7 +111,7 @@ export class CallService {
     const leads = raft.state() === RaftState.Leader && !closing.aborted && this.#pauses === 0;
     if (!leads) throw new errors.ErrNotLeader();
     if (!this.#isReady) throw new RaftError('ERR_NOT_LEADER', 'the leader has not caught up yet');
-    const batch = { finished: [] as CommandResult[], left: calls.length, wake() {} };
+    const batch: Batch = { finished: [], left: calls.length, wake() {} };
     const answer = (result: CommandResult): void => {
       runs.delete(firstID + result.index);
       this.#heldBytes += result.response?.length ?? 0;
@@ -120,17 +122,18 @@ export class CallService {
     for (const [position, call] of calls.entries()) {
       const sizeBytes = call?.length ?? 0;
       if (this.#running >= MAX_RUNS || this.#argumentBytes >= MAX_ARGUMENT_BYTES) {
-        full ??= new RaftError(
-          'ERR_RESOURCE_EXHAUSTED',
-          'too many handlers are running; retry later',
-        );
+        full ??= new RaftError('ERR_RESOURCE_EXHAUSTED', 'too many handlers are running');
         answer(refused(full, position));
       } else if (!this.#isReady) answer(refused(new errors.ErrNotLeader(), position));
       else {
         const run = new CallRun(position, answer);
         runs.set(firstID + position, run);
-        this.#count(1, sizeBytes);
-        void run.run(this.#handlers, call, this.#roomBytes).then(() => this.#count(-1, sizeBytes));
+        this.#running += 1;
+        this.#argumentBytes += sizeBytes;
+        void run.run(this.#handlers, call, this.#roomBytes).then(() => {
+          this.#running -= 1;
+          this.#argumentBytes -= sizeBytes;
+        });
       }
     }
     return this.#collect(batch);
@@ -142,21 +145,18 @@ export class CallService {
     return null;
   }
 
-  async *#collect(batch: { finished: CommandResult[]; left: number; wake(): void }): Results {
-    do {
+  async *#collect(batch: Batch): Results {
+    for (let isFirst = true; ; isFirst = false) {
       await new Promise<void>((resume) => this.#local.clock.afterIO(resume));
       const results = batch.finished.splice(0);
       batch.left -= results.length;
-      yield [results, batch.left === 0];
+      if (results.length > 0 || batch.left === 0) yield [results, batch.left === 0];
       this.#heldBytes -= responseBytes(results.splice(0));
-      if (batch.left > 0 && batch.finished.length === 0)
-        await new Promise<void>((woken) => (batch.wake = woken));
-    } while (batch.left > 0);
-  }
-
-  #count(sign: 1 | -1, sizeBytes: number): void {
-    this.#running += sign;
-    this.#argumentBytes += sign * sizeBytes;
+      if (batch.left === 0) return;
+      // Tells the sender that the other handlers are slow, and that it need not wait for them.
+      if (isFirst) yield [[], false];
+      if (batch.finished.length === 0) await new Promise<void>((woken) => (batch.wake = woken));
+    }
   }
 
   #abort(runs: Runs, ids: Iterable<number>, reason: Error): void {

@@ -33,6 +33,7 @@ function serve({ raft, id, fsm }: RunningServer) {
       },
       write: (command: string, { signal }) =>
         cluster.apply(utf8(command), { signal, timeout: 300 }),
+      large: () => new Uint8Array(1_000_000).fill(runs.push('large'), 0, 1),
       set: () => new Set(),
     },
   });
@@ -257,6 +258,31 @@ it('carries results that exceed a frame together, under backpressure', async () 
   const values = Array.from({ length: 30 }, (_, at) => String(at).padEnd(100_000));
   const echoed = () => Promise.all(values.map((value) => b.cluster.call('echo', value, 0)));
   expect(await sim.call(b.server, echoed)).toEqual(values);
+});
+
+it('sends few calls at a time while their results are large', async () => {
+  const { sim, a, b } = await three();
+  let [answered, mostInFlight] = [0, 0];
+  const call = async () => {
+    await b.cluster.call('large', undefined, 0);
+    mostInFlight = Math.max(mostInFlight, a.runs.length - answered++);
+  };
+  await sim.call(b.server, () => Promise.all(Array.from({ length: 150 }, call)));
+  expect(mostInFlight).toBeLessThanOrEqual(64);
+});
+
+it('keeps its connection while the leader refuses calls', async () => {
+  const { sim, a, b, c } = await three();
+  await b.ask('state');
+  await sim.run(2000);
+  await a.call('wait');
+  await sim.until(() => a.signals.length === 1);
+  await sim.begin(a.server, () => a.raft.shutdown());
+  using dials = vi.spyOn(sim.world.network.delivery, 'connected');
+  const { ended } = await b.call('echo', 1);
+  await sim.run(200);
+  expect(dials.mock.calls.filter(([from]) => from === b.server.address)).toEqual([]);
+  expect([await ended(), [...b.runs, ...c.runs]]).toEqual([1, [1]]);
 });
 
 it('fails at once, even with a large argument, if the leader does not know calls', async () => {
