@@ -82,8 +82,8 @@ export const snapshotMutants: readonly Mutant[] = [
     // Breaks invariant 12: compact the log in small batches
     title: 'entries are deleted that no snapshot covers',
     file: 'raft/core/snapshot/compaction.ts',
-    find: 'Math.min(covered, lastDurable -',
-    replace: 'Math.min(lastDurable -',
+    find: 'Math.min(covered, lastDurable,',
+    replace: 'Math.min(lastDurable,',
     search: 'raft',
     test: 'raft/core/snapshot/compaction.test.ts',
   },
