@@ -45,7 +45,8 @@ async function writeUntilFull(write) {
 async function runNode(openStore) {
   const store = await openStore({ path });
   const timeouts = { heartbeatTimeout: 50, leaderLeaseTimeout: 50 };
-  const config = { ...defaultConfig(), ...timeouts, localID: 'a', logger: silentLogger };
+  // Otherwise the node might refuse a command before the store can fail.
+  const config = { ...defaultConfig(), ...timeouts, maxLogBytes: Infinity, localID: 'a', logger: silentLogger };
   const fsm = { apply() {}, snapshot() {}, restore() {} };
   const [address, transport] = newInmemTransport('a');
   const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);

@@ -1,6 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { applyMany, firstOf, startWithLeader } from '../../../dev/fixtures/behavior.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { backupMeta, Gate, TestCluster } from '../../../dev/fixtures/runtime.ts';
 import {
   onSmallDisk,
@@ -11,7 +12,9 @@ import {
 } from '../../../dev/fixtures/small-disk.ts';
 import { fsmOf, KIB, MIB, startOnDisks } from '../../../dev/fixtures/small-disk-cluster.ts';
 import { sleep } from '../../../internal/time/wait.ts';
+import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newLogCache } from '../../../store/log-cache.ts';
+import { newWALStore } from '../../../store/wal/index.ts';
 
 const { Add, Rewrite } = Sized;
 const ACCEPTED = { refusal: null };
@@ -162,6 +165,21 @@ describe('a server whose space is unknown', () => {
     expect(await send(Rewrite, 1000)).toMatchObject(ACCEPTED);
     expect(leader.raft.status()).toMatchObject({ spareDiskBytes: null, missingDiskBytes: 0 });
     await nodes.close();
+  });
+
+  it.each([newWALStore, newLMDBStore])('accepts commands if fake time outruns %o', async (open) => {
+    const directory = await temporaryDirectory(onTestFinished);
+    const disk = await open(directory);
+    onTestFinished(() => disk.close());
+    const store = Object.assign(new HookedStore(), { measureSpace: () => disk.measureSpace() });
+    const cluster = await startWithLeader(1, { store, config: { maxLogBytes: 100 * KIB } });
+    for (let round = 0; round < 5; round += 1) {
+      await applyMany(cluster, cluster.leader, 500);
+      await cluster.time.pass(20_000);
+    }
+    expect(cluster.leader.applied).toHaveLength(2500);
+    expect(await store.firstIndex()).toBeGreaterThan(1);
+    await cluster.nodes.close();
   });
 
   it('bounds an in-memory log by bytes, and refuses nothing', async () => {
