@@ -37,7 +37,7 @@ describe('measureDisk', () => {
   it.each([
     ['fails', () => Promise.reject(new Error('ENOSYS'))],
     ['reports no size', async () => ({ blocks: 0, bavail: 0 })],
-    ['has always reported no free space', async () => ({ bavail: 0 })],
+    ['reports no free space, although writes work', async () => ({ bavail: 0 })],
   ])('knows nothing if statfs %s', async (_, statfs) => {
     onNewDisk(statfs);
     expect(await measureDisk(tmpdir())).toBeNull();
@@ -47,6 +47,12 @@ describe('measureDisk', () => {
     const counts = [1, 0];
     onNewDisk(async () => ({ bavail: counts.shift() ?? 0 }));
     await measureDisk(tmpdir());
+    expect(await measureDisk(tmpdir())).toMatchObject({ freeBytes: 0 });
+  });
+
+  it('believes that a disk was full from the start, if a write fails', async () => {
+    vi.spyOn(fs, 'writeFile').mockRejectedValue(Object.assign(new Error(), { code: 'ENOSPC' }));
+    onNewDisk(async () => ({ bavail: 0 }));
     expect(await measureDisk(tmpdir())).toMatchObject({ freeBytes: 0 });
   });
 

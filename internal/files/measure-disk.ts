@@ -1,24 +1,42 @@
-import { stat, statfs } from 'node:fs/promises';
+// biome-ignore lint/style/noRestrictedImports: node-file-system.ts imports this file, and the probe need not be durable.
+import { stat, statfs, unlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { systemClock } from '../time/clock.ts';
 import { unstoppableTimers } from '../time/wait.ts';
 import type { DiskSpace } from './disk-space.ts';
+import { FILE_MODE } from './modes.ts';
 
 const TIMEOUT_MS = 5000;
+const PROBE_BYTES = 64 * 1024;
 
 /** The paths whose last measurement is overdue. Another call would only block another thread. */
 const hungPaths = new Set<string>();
-/** Some file systems always report 0 free bytes, so 0 counts only after a larger number. */
-const reportingDevices = new Set<number>();
+/** For each device, whether 0 free bytes means that. Some file systems always report 0. */
+const reportsFreeSpace = new Map<number, boolean>();
+
+async function isReallyFull(directory: string): Promise<boolean> {
+  const path = join(directory, 'space-probe');
+  try {
+    await writeFile(path, new Uint8Array(PROBE_BYTES), { mode: FILE_MODE });
+    return false;
+  } catch (error) {
+    return Object(error).code === 'ENOSPC';
+  } finally {
+    await unlink(path).catch(() => {});
+  }
+}
 
 async function readDisk(path: string): Promise<DiskSpace | null> {
   const { dev: device } = await stat(path);
   const { blocks, bavail, bsize } = await statfs(path);
-  if (bavail > 0) reportingDevices.add(device);
-  if (!(blocks * bsize > 0 && reportingDevices.has(device))) return null;
+  if (!(blocks * bsize > 0)) return null;
+  if (bavail > 0) reportsFreeSpace.set(device, true);
+  else if (!reportsFreeSpace.has(device)) reportsFreeSpace.set(device, await isReallyFull(path));
+  if (!reportsFreeSpace.get(device)) return null;
   return { device, totalBytes: blocks * bsize, freeBytes: bavail * bsize };
 }
 
-/** Measures the file system of `path`. Resolves with `null` if that fails, hangs or reports zero. */
+/** Measures the file system of a directory. Resolves with `null` if that fails, hangs or is false. */
 export function measureDisk(path: string, timeoutMs = TIMEOUT_MS): Promise<DiskSpace | null> {
   if (hungPaths.has(path)) return Promise.resolve(null);
   const { promise, resolve } = Promise.withResolvers<DiskSpace | null>();
