@@ -102,14 +102,22 @@ prepare_slow_tests() {
   step 'unshare -rm mount -t tmpfs none /mnt'
 }
 
-# use_node VERSION: the following steps run on that Node.js. conda-forge has none that is new enough.
+# use_node VERSION: the following steps run on conda-forge's Node.js of that version. Fails, and
+# counts a skip, if conda-forge lags behind and has no such build yet.
 use_node() {
-  local prefix=$scratch/node-$1 name
-  name=node-linux-$(node -p process.arch)
+  [[ $(node --version) != "v$1" ]] || return 0
+  local prefix=$scratch/node-$1
   if [[ ! -d $prefix ]]; then
-    step "npm install --ignore-scripts --no-audit --prefix '$prefix' $name@$1" || close
+    step "micromamba search --json -c conda-forge 'nodejs>=26' >'$scratch/builds'" || close
+    if ! grep -qF "\"version\": \"$1\"" "$scratch/builds"; then
+      skip "the steps on Node.js $1" 'conda-forge has no such build'
+      return 1
+    fi
+    step "micromamba create --yes --quiet --prefix '$prefix' -c conda-forge nodejs=$1" || close
+    # Its bin/ also has an openssl and other programs, which must not hide those of the system.
+    mkdir "$prefix/path" && ln -s "$prefix"/bin/{node,npm,npx} "$prefix/path"
   fi
-  PATH=$prefix/node_modules/$name/bin:$PATH
+  PATH=$prefix/path:$PATH
   printf '\n=== on Node.js %s\n' "$(node --version)"
 }
 

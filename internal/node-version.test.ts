@@ -34,5 +34,5 @@ it.each<[object | undefined, string?]>([
 
 it('requires the version that package.json declares and CI tests', () => {
   expect(JSON.parse(readFileSync('package.json', 'utf8')).engines.node).toBe(`>=${OLDEST_NODE}`);
-  expect(readFileSync('.ci/nightly', 'utf8')).toContain(`use_node ${OLDEST_NODE}\n`);
+  expect(readFileSync('.ci/nightly', 'utf8')).toContain(`use_node ${OLDEST_NODE} `);
 });
