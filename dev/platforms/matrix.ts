@@ -55,14 +55,6 @@ const JEST_SETTING = 'NODE_OPTIONS=--experimental-vm-modules';
 
 export const PLATFORMS: readonly Platform[] = [
   {
-    name: 'Windows under Wine',
-    // Node.js 26 cannot reserve its heap under Debian's Wine 8.
-    install: `${npm('--os=win32 --cpu=x64 --ignore-scripts')} &&
-      ${conda('--platform win-64 --no-deps nodejs=22')}`,
-    build: 'wineboot --init && winecfg -v win10',
-    start: 'wine tools/node.exe --import ./wine-lmdb.js main.js',
-  },
-  {
     name: 'Bun',
     install: `${npm()} && ${conda('bun=1.3.11')}`,
     start: 'tools/bin/bun main.js',
