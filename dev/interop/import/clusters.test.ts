@@ -1,27 +1,11 @@
 import { afterEach, expect, it } from 'vitest';
-import { importDirectory } from '../../../addons/cli/import/import.ts';
 import { seededRandom } from '../../../internal/random.ts';
-import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { closeClusters, startCluster } from '../../processes/cluster/steady-cluster.ts';
 import { PeerClients } from '../../processes/faults/clients.ts';
 import { settle } from '../../processes/faults/under-load.ts';
+import { migrate, transport } from './migrate.ts';
 
 afterEach(closeClusters);
-
-/** With more requests in flight, Go may stop sending to a killed follower (hashicorp/raft#611). */
-const transport = { maxRPCsInFlight: 1 };
-
-/** Kills a Go server, imports its data and restarts it as a quorate server. */
-async function migrate(cluster: ProcessCluster, id: string): Promise<void> {
-  await cluster.stop(id, 'kill');
-  const node = cluster.node(id);
-  const from = node.directory;
-  cluster.replace(id, 'ts');
-  const store = node.spec.args?.includes('wal') ? 'wal' : 'lmdb';
-  node.spec = { ...node.spec, args: ['--store', store] };
-  await importDirectory(from, node.directory, () => {}, { store });
-  await cluster.start(id);
-}
 
 it('migrates three Go servers one at a time under load without membership changes', async () => {
   const cluster = await startCluster(
