@@ -1,6 +1,4 @@
-import { utf8 } from '../../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
-import { KEY_CURRENT_TERM } from '../../../raft/ports/stable.ts';
 import type { RunningServer, SimulatedCluster } from './simulated-cluster.ts';
 
 /** The snapshot from which a migrated server starts. */
@@ -14,7 +12,7 @@ export interface Import {
 }
 
 /** Starts a server from a snapshot. While a member is absent, its cluster gets no ID. */
-export async function startImported(
+export function startImported(
   sim: SimulatedCluster,
   id: string,
   { members, clusterID = '', site = '' }: Import,
@@ -24,13 +22,5 @@ export async function startImported(
     const name = member.replace('*', '');
     return { id: name, address: `sim:${site}${name}`, suffrage };
   });
-  const server = await sim.start(site + id, { id });
-  await sim.call(server, async () => {
-    const { snaps, trans } = server.raft.access.dependencies;
-    await (await server.host.openStore(server.process)).setUint64(KEY_CURRENT_TERM, 2);
-    const sink = await snaps.create(1, 100, 2, new Configuration(servers), 1, trans, clusterID);
-    await sink.write(utf8('[]'));
-    await sink.close();
-  });
-  return sim.restart(server);
+  return sim.start(site + id, { id, imports: { members: new Configuration(servers), clusterID } });
 }
