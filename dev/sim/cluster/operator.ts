@@ -12,7 +12,7 @@ import type { Machines } from './machines.ts';
 
 const PAUSE_MS = 700;
 const STATUS_TIMEOUT_MS = 1000;
-/** How long a roll call may wait before the operator stops a Go voter. */
+/** How long the operator waits before stopping a Go voter. */
 const PATIENCE_MS = 10_000;
 
 /** Does what `status` and the manual advise, and nothing else. */
@@ -23,7 +23,7 @@ export class Operator {
   readonly #gone: GoneVoters;
   readonly #count: (what: string) => void;
   readonly #random: Random;
-  /** When the operator last saw a leader. */
+  /** When the operator last saw a leader that is not the Go server. */
   #ledAtMs = 0;
 
   constructor(machines: Machines, gone: GoneVoters, count: (what: string) => void) {
@@ -40,7 +40,7 @@ export class Operator {
     const machines = this.#machines;
     const { hosts } = machines;
     for (;;) {
-      this.#takeLeadershipFromGo();
+      this.#tendGo();
       const host = oneOf(this.#random, machines.served);
       if (host !== undefined && this.isOnCall) {
         await this.#followAdvice(host.address).catch((error: unknown) =>
@@ -51,19 +51,34 @@ export class Operator {
     }
   }
 
-  /** A Go leader takes neither joins nor forwarded calls. */
-  #takeLeadershipFromGo(): void {
-    const { go } = this.#machines;
-    if (!go?.isLeader) return;
-    this.#count('Go leader');
-    go.process?.deliver(0, () => void go.raft?.leadershipTransfer().error());
+  /**
+   * Takes the leadership from a Go server, which accepts neither joins nor forwarded calls. Stops
+   * it until another server leads if that takes too long: after a move, it may have the longest log,
+   * or be unable to hand over.
+   */
+  #tendGo(): void {
+    const { go, served, hosts } = this.#machines;
+    if (go === null) return;
+    const { nowMs } = hosts.world.scheduler;
+    const isStopped = !hosts.nodes.includes(go);
+    if (served.some(({ isLeader }) => isLeader)) this.#ledAtMs = nowMs;
+    const isStuck = this.isOnCall && nowMs - this.#ledAtMs > PATIENCE_MS;
+    if (isStuck && !isStopped) {
+      this.#count('stopped Go voter');
+      hosts.lose(go, 'kill');
+    } else if (!isStuck && isStopped) {
+      hosts.regain(go);
+      go.start();
+    } else if (go.isLeader) {
+      this.#count('Go leader');
+      go.process?.deliver(0, () => void go.raft?.leadershipTransfer().error());
+    }
   }
 
   async #followAdvice(address: ServerAddress): Promise<void> {
     const { world } = this.#machines.hosts;
     const status = await adminCall(world, address, STATUS, null, STATUS_TIMEOUT_MS);
     const { clusterID, term, configurationIndex, rollCall, members, unfound } = status;
-    if (status.leader !== '') this.#ledAtMs = world.scheduler.nowMs;
     if (!this.isOnCall) return;
     if (rollCall?.hasMajority) return this.#nameGone(address, clusterID, rollCall.missing);
     const lost = members.find(({ id }) => unfound.includes(id));
@@ -77,30 +92,16 @@ export class Operator {
   }
 
   /** Runs `members gone` if the missing voters run nowhere, and no copy has run. */
-  async #nameGone(address: ServerAddress, clusterID: string, missing: readonly ServerID[]) {
-    const machines = this.#machines;
-    const { hosts, copied, go } = machines;
-    const { world } = hosts;
-    const isLost = (id: ServerID): boolean => id === go?.id || machines.hostsOf(id).length === 0;
-    if (copied.size > 0 || !missing.every(isLost)) return;
-    // It may have the longest log, and cannot campaign at the new addresses.
-    const stopsGo = go !== null && world.scheduler.nowMs - this.#ledAtMs > PATIENCE_MS;
-    const ids = [...missing.filter((id) => id !== go?.id), ...(stopsGo ? [go.id] : [])];
-    if (ids.length === 0) return;
+  async #nameGone(address: ServerAddress, clusterID: string, ids: readonly ServerID[]) {
+    const { world } = this.#machines.hosts;
+    const isLost = (id: ServerID): boolean => this.#machines.hostsOf(id).length === 0;
+    if (ids.length === 0 || !ids.every(isLost) || this.#machines.copied.size > 0) return;
     world.write?.('--', `the operator tells ${address} that ${ids} is gone`);
-    if (stopsGo) hosts.lose(go, 'kill');
     const end = this.#gone.name(ids);
     // The server goes on without a caller that has lost its connection.
     world.scheduler.schedule(2 * GONE_TIMEOUT_MS, end);
-    try {
-      await adminCall(world, address, NAME_GONE, { clusterID, ids });
-      end();
-      this.#count(stopsGo ? 'stopped Go voter' : 'members gone');
-    } finally {
-      if (stopsGo) {
-        hosts.regain(go);
-        go.start();
-      }
-    }
+    await adminCall(world, address, NAME_GONE, { clusterID, ids: [...ids] });
+    end();
+    this.#count('members gone');
   }
 }
