@@ -77,15 +77,20 @@ describe("a clone of the voters leaves the original's non-voter alone", () => {
     expect(z.fsm.applied).toEqual(['shared', 'live']);
   });
 
+  it('while its only voter has not called the roll', async () => {
+    const { sim, voters, clone } = await setUp('a');
+    const staging = await clone(voters);
+    await sim.run(2000);
+    expect(staging.map(isLeader)).toEqual([false]);
+  });
+
   it('under every later leader, after a restart, and when it removes that member', async () => {
     const { sim, voters, z, joinAll, clone, restart, write } = await setUp();
     const { term } = z.raft.status();
     let staging = await clone(voters);
     await joinAll(staging);
     const first = await write(staging, 'staging');
-    // The others restart unnoticed, so they must not take a request without lists for Go's.
-    const others = await restart(staging.filter((one) => one !== first));
-    await write([first, ...others], 'staging');
+    const others = staging.filter((one) => one !== first);
     first.host.crash('kill');
     await write(others, 'staging');
     staging = await restart(others);

@@ -29,6 +29,8 @@ import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import { NO_MOVES } from '../quorum.ts';
 import { trackEntries, truncateLog } from './configuration-entries.ts';
+import { appendHeader } from './emptied-voters.ts';
+import { decodeLists } from './known-servers.ts';
 import { moveIndexOf, movesOf } from './moves.ts';
 import { judgeRoll, offerRoll } from './roster.ts';
 
@@ -229,4 +231,16 @@ describe('a server at an unlisted address', () => {
     const roll = { found: found.map((one) => ({ ...one, isNew: one.id === 'c' })), gone: [] };
     expect(judgeRoll(unlisted(), roll)).toMatchObject({ missing: ['c'], hasMajority: true });
   });
+});
+
+it('sends the unfound nonvoters with every request, since a follower may restart unnoticed', () => {
+  const node = guarded(establishedLeader());
+  const unfound = [{ id: 'z', address: 'z:1' }];
+  node.known = { ...node.known, unfound };
+  node.leaderHeader = null;
+  const peer = peerOf(node, 'b');
+  const sent = () => decodeLists(appendHeader(node, peer, 0, 0).knownServers).unfound;
+  expect(sent()).toEqual(unfound);
+  Object.assign(peer.mark, { isIntact: true, acceptedRound: peer.leadership.round + 1 });
+  expect(sent()).toEqual(unfound);
 });
