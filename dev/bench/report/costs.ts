@@ -37,17 +37,3 @@ export function formatCosts(rows: readonly RowResult[]): string[] {
   const table = formatTable(['Operation', 'Baseline', 'Small', 'Large'], lines);
   return [wrap(CAPTION), table, ...formatCollections(rows).map(wrap)];
 }
-
-/** The README's list item about the cost rows whose baseline is Go. */
-export function formatReadmeCosts(rows: readonly RowResult[]): string[] {
-  const shares = rows
-    .filter((row) => row.kind === 'cost' && fastestBaseline(row)?.contender.kind === 'go')
-    .flatMap((row) => costRatioOf(row) ?? [])
-    .map(({ middle }) => 1 / middle);
-  if (shares.length === 0) return [];
-  const [low, high] = [Math.min(...shares), Math.max(...shares)].map((n) => formatNumber(n, 2));
-  const losses = shares.filter((share) => share > 1).length;
-  return [
-    `- **Other operations,** such as replay, catch-up and restores, take ${low} to ${high} times Go's CPU time. Go uses less in ${losses} of ${shares.length} benchmarks.`,
-  ];
-}

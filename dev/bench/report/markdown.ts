@@ -32,12 +32,6 @@ export function formatTable(
     .join('\n');
 }
 
-/** Joins items as "a, b, and c", or with semicolons if the items contain commas. */
-export function formatList(items: readonly string[]): string {
-  if (items.some((item) => item.includes(', '))) return items.join('; ');
-  return new Intl.ListFormat('en-US').format(items);
-}
-
 /** Wraps a paragraph, or a list item that starts with a dash. */
 export function wrap(text: string): string {
   const indent = text.startsWith('- ') ? '  ' : '';

@@ -1,9 +1,10 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { RESULTS_FILE } from '../plan/plan.ts';
 import { renderChart } from './chart.ts';
+import { formatReadmeSummary } from './readme.ts';
 import { formatEnvironment } from './report.ts';
 import { flawsOfRun, type Results } from './results.ts';
-import { formatReadmeSummary, formatSummary } from './summary.ts';
+import { formatSummary } from './summary.ts';
 
 const CHART = 'images/performance.svg';
 const CAPTION = 'Latency, throughput and failover time of quorate and hashicorp/raft';

@@ -5,9 +5,10 @@ import type { Contender } from '../plan/contenders.ts';
 import { parsePlan } from '../plan/plan.ts';
 import { defaultRows } from '../plan/rows.ts';
 import { renderChart } from './chart.ts';
+import { formatReadmeSummary } from './readme.ts';
 import { formatTables } from './report.ts';
 import { flawsOfRun, type Results, type RowResult, withFastestBaselines } from './results.ts';
-import { formatReadmeSummary, formatSummary, formatTuningEffects } from './summary.ts';
+import { formatSummary, formatTuningEffects } from './summary.ts';
 import { formatTargets } from './targets.ts';
 
 function seriesOf(contender: Contender, values = [100, 100, 100], fields = {}): Series {
@@ -54,32 +55,39 @@ describe('a published run', () => {
     for (const text of [formatSummary(rows), renderChart(resultsOf(rows))]) {
       expect(verdict.exec(text)?.[0] ?? null).toBe(expected);
     }
-    const [wins, losses] = unwrap(formatReadmeSummary(rows)).split(/Go wins|Go has|The WAL/);
-    expect(wins?.includes('×')).toBe(expected === 'quorate by 2');
-    expect(losses?.includes('×')).toBe(expected === 'Go by 2');
   });
 
   it.each([
-    [[40, 50, 100], true],
-    [[40, 50, 90], false],
-    [[99, 99, 99], false],
-    [[100, 200, 300], false],
-  ])('mentions a worse median with %j in the README only if the rounds overlap', (values, is) => {
-    const text = unwrap(formatReadmeSummary(runWith('write/1', values)));
-    expect(text.includes('overlapping rounds, on a single writer on loopback (2×)')).toBe(is);
+    [[110, 200, 300], '2'],
+    [[40, 50, 90], '0.5'],
+    [[40, 50, 100], 'tie'],
+    [[99, 99, 99], 'tie'],
+  ])('shows rounds of %j in the README as %s', (values, cell) => {
+    const text = formatReadmeSummary(runWith('write/1024', values));
+    expect(text).toContain(`1,024 writers of 256 B | ${cell} | ${cell} |`);
+    expect(text.includes('Worst loss')).toBe(cell === '0.5');
   });
 
   it('compares each store only with its counterpart', () => {
-    expect(unwrap(formatReadmeSummary(runWith('read/1', [40, 50, 60])))).toMatch(
-      /BoltDB.* only on the other operations.* raft-wal.* a single reader .*\(2×\)\.[^×]*$/,
+    expect(formatReadmeSummary(runWith('read/1', [40, 50, 60]))).toContain(
+      '| Worst loss: 1 reader |  | 0.5 |',
     );
-    const slowLMDB = runWith('service/lmdb', [200, 200, 200]);
-    expect(unwrap(formatReadmeSummary(slowLMDB))).toMatch(/\(2×\).* raft-wal[^×]*$/);
+    expect(formatReadmeSummary(runWith('service/lmdb', [200, 200, 200]))).toMatch(
+      /Worst loss: service[^|]*\| 0\.5 \| {2}\|$/,
+    );
+  });
+
+  it('names the largest of several losses in the README', () => {
+    const slowReads = runWith('read/64', [25, 25, 25]);
+    const rows = runWith('read/1', [50, 50, 50]).map((row, at) =>
+      row.id === 'read/64' ? (slowReads[at] ?? row) : row,
+    );
+    expect(formatReadmeSummary(rows)).toMatch(/Worst loss: 64 readers \| {2}\| 0\.25 \|$/);
   });
 
   it('marks emulated figures, and names the commit', () => {
-    expect(unwrap(formatReadmeSummary(runWith('delay/lan-1', [50, 50, 50])))).toContain(
-      '(2×, emulated)',
+    expect(formatReadmeSummary(runWith('delay/lan-1', [50, 50, 50]))).toContain(
+      '(emulated) | 2 | 2 |',
     );
     expect(formatTables(resultsOf(allRows))).toContain('commit abc123');
   });
@@ -156,8 +164,8 @@ describe('the cost rows', () => {
     expect(formatSummary(rows)).toContain(
       '| replay, WAL | Go, raft-wal | **1** (1,000 × 16 KiB) | **0.25** (16,000 × 16 KiB) |',
     );
-    expect(unwrap(formatReadmeSummary(rows))).toContain(
-      "4 times Go's CPU time. Go uses less in 1 ",
+    expect(formatReadmeSummary(rows)).toContain(
+      '| Worst loss: CPU time of replay, WAL, 16,000 × 16 KiB |  | 0.25 |',
     );
     expect(formatTargets(rows)).toContain('| **0.25** | ≥ 1, **missed**');
   });

@@ -1,24 +1,15 @@
 // Every statement about who is faster is derived from the results, so that it cannot go stale.
 import type { Series } from '../measure/trial.ts';
 import { contenders, labelOf, settingsOf } from '../plan/contenders.ts';
-import { isEmulated } from '../plan/rows.ts';
 import type { Interval } from '../statistics.ts';
-import { formatCosts, formatReadmeCosts } from './costs.ts';
-import {
-  formatFactor,
-  formatList,
-  formatNumber,
-  formatRatio,
-  formatTable,
-  wrap,
-} from './markdown.ts';
+import { formatCosts } from './costs.ts';
+import { formatFactor, formatNumber, formatRatio, formatTable, wrap } from './markdown.ts';
 import { formatValue } from './report.ts';
 import {
   comparedSeries,
   type Field,
   fastestBaseline,
   isComparable,
-  isUnclearLoss,
   medianOf,
   type RowResult,
   ratioOf,
@@ -26,27 +17,6 @@ import {
 } from './results.ts';
 
 const { lmdb, node, bolt, go } = contenders;
-/** Plain names for the README, by row ID. Any other row appears under its own name. */
-const PLAIN_NAMES = new Map([
-  ['delay/lan-1', 'write latency with a 2 ms round trip'],
-  ['snapshot/degraded', 'p99 latency during a snapshot'],
-  ['recovery/kill', 'failover after a process crash'],
-  ['write/1', 'a single writer on loopback'],
-  ['write/64', '64 writers'],
-  ['write/1024', 'throughput with 1,024 writers'],
-  ['write/1k', '1 KiB commands without `tuneGC()`'],
-  ['write/4k', '4 KiB commands'],
-  ['write/64k', '64 KiB commands'],
-  ['read/1', 'a single reader with a weaker guarantee'],
-  ['slow/command', 'slow commands on the main thread'],
-  ['service/lmdb', 'p99 latency with a large heap'],
-  ['heap/4k-medium', 'a medium heap'],
-  ['heap/4k', 'a large heap'],
-  ['heap/install', 'snapshot transfers with a large heap'],
-]);
-/** The README names quorate's wins only in the chart's rows, but all of Go's. */
-const HEADLINE_ROWS = /^(delay\/lan-1|snapshot\/degraded|write\/(1|1024)|recovery\/kill)$/;
-const PUBLISHED_ROWS = /^(?!more\/|cost\/)/;
 
 /** One of our contenders and the Go configuration that it is compared with. */
 export interface Comparison {
@@ -115,44 +85,6 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
   ].map((megabytes) => `${formatNumber(megabytes)} MB`);
   const other = smallest === faster ? '' : `, or ${smallest} in its other configuration`;
   return `The service's peak memory usage is ${own} (Go: ${faster} with ${settingsOf(baseline.contender)}${other}).`;
-}
-
-function formatWorkload({ row, ratio }: Comparison): string {
-  const emulated = isEmulated(row) ? ', emulated' : '';
-  return `${PLAIN_NAMES.get(row.id) ?? row.name} (${formatFactor(ratio)}${emulated})`;
-}
-
-/** Lists the wins and losses of one of our stores against its counterpart in Go. */
-function formatPair(
-  rows: readonly RowResult[],
-  title: string,
-  store: string,
-  other: string,
-): string {
-  const list = (ids: RegExp, matches: (ratio: Interval) => boolean): string => {
-    const comparisons = compare(rows.filter(isComparable), ids, store, other);
-    return formatList(comparisons.filter(({ ratio }) => matches(ratio)).map(formatWorkload));
-  };
-  const wins = list(HEADLINE_ROWS, (ratio) => winnerOf(ratio) === 'quorate');
-  const losses = list(PUBLISHED_ROWS, (ratio) => winnerOf(ratio) === 'Go');
-  const unclear = list(PUBLISHED_ROWS, isUnclearLoss);
-  const sentences = [
-    `quorate wins on ${wins || 'no headline workload'}.`,
-    losses ? `Go wins on ${losses}.` : 'Go wins only on the other operations listed below.',
-  ];
-  if (unclear) sentences.push(`Go has the better median, with overlapping rounds, on ${unclear}.`);
-  return `- **${title}:** ${sentences.join(' ')}`;
-}
-
-/** The text under the README's chart, which compares each store with its counterpart in Go. */
-export function formatReadmeSummary(rows: readonly RowResult[]): string {
-  const lines = [
-    formatPair(rows, 'LMDB against BoltDB', lmdb.store, bolt.name),
-    formatPair(rows, 'The WAL against raft-wal', node.store, go.name),
-    ...formatReadmeCosts(rows),
-  ];
-  if (!rows.every(isComparable)) lines.push('', 'The service results were not comparable.');
-  return lines.map((line) => wrap(line)).join('\n');
 }
 
 /** Returns the series that differs from `tuned` only by not calling `tuneGC()`, if there is one. */
