@@ -1,3 +1,6 @@
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { startWithLeader } from '../../dev/fixtures/behavior.ts';
 import { fc, runs } from '../../dev/fixtures/fast-check.ts';
@@ -162,6 +165,50 @@ describe.each([{}, KEEP])('with %o', (declared) => {
     const none = Object.freeze([]);
     const items = await roundTrip([twoIndexes(none), twoIndexes(none)], declared);
     expect(items.map(isShared)).toEqual([false, false]);
+  });
+});
+
+describe.each([{}, KEEP])('a generator of many bytes, with %o', (declared) => {
+  const large = { text: 'x'.repeat(3 * 1024 * 1024) };
+  const encode = (...items: unknown[]) =>
+    bytesOf([], { ...declared, snapshot: () => items.values().map((item) => item) });
+
+  it('has its items released while it runs', async () => {
+    setFlagsFromString('--expose-gc');
+    const collectGarbage = runInNewContext('gc');
+    const copies: WeakRef<object>[] = [];
+    function copy() {
+      const item = { id: copies.length };
+      copies.push(new WeakRef(item));
+      return item;
+    }
+    let isHeld = true;
+    async function* snapshot() {
+      yield large;
+      for (let count = 0; count < 10; count += 1) yield copy();
+      await setImmediate();
+      collectGarbage();
+      isHeld = copies[0]?.deref() !== undefined;
+    }
+    await bytesOf([], { ...declared, snapshot });
+    expect(isHeld).toBe(false);
+  });
+
+  it('is still refused an object in two items', async () => {
+    const object = { balance: 0 };
+    await expect(encode({ object }, large, 1, ['b', object], 2)).rejects.toThrow(
+      'item 3 (key "b") of the snapshot cannot be encoded: [1]: the same object as object of item 0.',
+    );
+    await expect(encode(large, 1, { object }, ['b', object])).rejects.toThrow(
+      'item 3 (key "b") of the snapshot cannot be encoded: [1]: the same object as one in item 2.',
+    );
+  });
+
+  it('gets the same result for sharing within an item', async () => {
+    for (const item of [twoIndexes(), cycle()]) {
+      const resultOf = (first: unknown) => encode(first, item).then(() => 'ok', String);
+      expect(await resultOf(large)).toBe(await resultOf(1));
+    }
   });
 });
 
