@@ -128,6 +128,7 @@ describe('without a declaration', () => {
     await time.result(typed(raft, fsm).apply(1));
     const error = await time.error(raft.snapshot());
     expect(raft.status().snapshotFailure?.detail).toContain('the same object as byID.u1');
+    expect(raft.status().snapshotFailure?.code).toBe('ERR_INVALID_ARGUMENT');
     expect(logger.lines.map(({ message }) => message)).toContain('failed to take snapshot');
     expect(error?.message).toContain("sharedObjects: 'copy'");
   });
