@@ -131,7 +131,8 @@ export interface FSMSnapshot {
    *
    * If the sink is left open, the node keeps the log behind the first snapshot of a run. For one
    * second after that `persist`, or a third of `Config.snapshotInterval` if that is less, it stores
-   * no snapshot, except the first one if that was requested. Closing the sink avoids all this.
+   * no snapshot, except the first one if that was requested and does not replace a file store's only
+   * snapshot. Closing the sink avoids all this.
    *
    * A returned promise is awaited, and any value but an error is ignored, so
    * `persist: (sink) => sink.write(bytes)` is enough. Go: `FSMSnapshot.Persist`.

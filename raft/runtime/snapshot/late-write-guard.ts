@@ -12,7 +12,7 @@ const HOLD_SHARE = 1 / 3;
  *
  * The log alone is not enough: a store may be unable to withdraw a snapshot, or may delete the
  * previous one. So no other snapshot is stored until the first has had time to show a late write,
- * and the first waits too, unless a caller waits for it.
+ * and the first waits too, unless a caller waits for it and it replaces no snapshot.
  */
 export class LateWriteGuard {
   readonly #context: NodeContext;
@@ -36,10 +36,17 @@ export class LateWriteGuard {
     const shareMs = Math.ceil(HOLD_SHARE * dependencies.config.snapshotInterval);
     const nowMs = clock.monotonicMs();
     const endMs = this.#graceEndMs ?? nowMs + Math.min(LATE_CALL_GRACE_MS, shareMs);
-    if (endMs > nowMs && !(isFirst && isRequested)) await sleep(clock, endMs - nowMs, signal);
+    const isExempt = isFirst && isRequested && !(await this.#replacesPrevious());
+    if (endMs > nowMs && !isExempt) await sleep(clock, endMs - nowMs, signal);
     return () => {
       this.#graceEndMs = endMs;
       return isFirst;
     };
+  }
+
+  /** True if the file store would delete the snapshot that the kept log follows. */
+  async #replacesPrevious(): Promise<boolean> {
+    const { dependencies, node } = this.#context;
+    return node.snapshotIndex > 0 && (await dependencies.snaps.measureSpace?.())?.retain === 1;
   }
 }
