@@ -72,7 +72,7 @@ it('rejects a recovery with a corrupt durableMap', async () => {
 
 it('rejects a recovery until there is space for its snapshot', async () => {
   await recordStartupFailure(path, new RaftError('ERR_STORE_FULL', 'no space left'));
-  const disk = { ...(await fs.statfs(directory)), blocks: 9000, bavail: 1500, bsize: 1000 };
+  const disk = { ...(await fs.statfs(directory)), blocks: 9000, bavail: 1500, frsize: 1000 };
   const statfs = vi.spyOn(fs, 'statfs').mockResolvedValue(disk);
   syncBuiltinESMExports();
   onTestFinished(() => {

@@ -30,7 +30,7 @@ afterEach(() => {
 describe('measureDisk', () => {
   it('measures a disk, even under fake timers', async () => {
     vi.useFakeTimers();
-    expect(await measureDisk(tmpdir())).toMatchObject({ totalBytes: real.blocks * real.bsize });
+    expect(await measureDisk(tmpdir())).toMatchObject({ totalBytes: real.blocks * real.frsize });
     expect(vi.getTimerCount()).toBe(0);
   });
 
@@ -41,6 +41,11 @@ describe('measureDisk', () => {
   ])('knows nothing if statfs %s', async (_, statfs) => {
     onNewDisk(statfs);
     expect(await measureDisk(tmpdir())).toBeNull();
+  });
+
+  it('counts blocks in their own size, not in the size of a transfer', async () => {
+    onNewDisk(async () => ({ bsize: MIB, frsize: 1000, blocks: 9, bavail: 2 }));
+    expect(await measureDisk(tmpdir())).toMatchObject({ totalBytes: 9000, freeBytes: 2000 });
   });
 
   it('believes that a disk has filled', async () => {

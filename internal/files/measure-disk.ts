@@ -28,12 +28,12 @@ async function isReallyFull(directory: string): Promise<boolean> {
 
 async function readDisk(path: string): Promise<DiskSpace | null> {
   const { dev: device } = await stat(path);
-  const { blocks, bavail, bsize } = await statfs(path);
-  if (!(blocks * bsize > 0)) return null;
+  const { blocks, bavail, frsize } = await statfs(path);
+  if (!(blocks * frsize > 0)) return null;
   if (bavail > 0) reportsFreeSpace.set(device, true);
   else if (!reportsFreeSpace.has(device)) reportsFreeSpace.set(device, await isReallyFull(path));
   if (!reportsFreeSpace.get(device)) return null;
-  return { device, totalBytes: blocks * bsize, freeBytes: bavail * bsize };
+  return { device, totalBytes: blocks * frsize, freeBytes: bavail * frsize };
 }
 
 /** Measures the file system of a directory. Resolves with `null` if that fails, hangs or is false. */
