@@ -15,6 +15,7 @@ import { sleep } from '../../../internal/time/wait.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newLogCache } from '../../../store/log-cache.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
+import { watchSnapshotCalls } from '../../ports/unisolated-snapshots.ts';
 
 const { Add, Rewrite } = Sized;
 const ACCEPTED = { refusal: null };
@@ -76,6 +77,18 @@ describe('a server that has the space', () => {
     fsmOf(leader).onPersist = new Gate().pass;
     expect(await send(Rewrite, 500)).toMatchObject(ACCEPTED);
     expect(fsmOf(leader).snapshots).toBe(1);
+  });
+
+  it('takes a snapshot that pauses commands after a membership change', async () => {
+    const { time, leader, others, diskOf, send } = await startOnDisks([4 * MIB, 4 * MIB, 4 * MIB]);
+    watchSnapshotCalls(fsmOf(leader));
+    await send(Rewrite, 100);
+    const [removed] = firstOf(others, 1);
+    await time.result(leader.raft.removeServer(removed.id, 0));
+    diskOf(leader).otherBytes = 2400 * KIB;
+    await time.pass(11_000);
+    expect(leader.raft.status().snapshotFailure).toBeNull();
+    expect(await send(Rewrite, 1)).toMatchObject(ACCEPTED);
   });
 
   it('compacts although persist leaves its sink open', async () => {
@@ -201,6 +214,24 @@ describe('a server whose space is unknown', () => {
     });
     await applyMany(cluster, cluster.leader, 500);
     expect(cluster.raft.status().spareDiskBytes).toBeNull();
+  });
+
+  it('restores through a wrapper that inherits a measurement which it cannot call', async () => {
+    const options = await onSmallDisk(new SmallDisk(MIB));
+    const store = options.snaps;
+    const snaps = Object.assign(Object.create(store), {
+      useLogger: store.useLogger.bind(store),
+      create: store.create.bind(store),
+      list: store.list.bind(store),
+      newestByName: store.newestByName.bind(store),
+      open: store.open.bind(store),
+      removeLeftovers: store.removeLeftovers.bind(store),
+    });
+    const { time, raft } = await startWithLeader(1, { ...options, snaps });
+    async function* backup() {
+      yield new Uint8Array(KIB);
+    }
+    expect(await time.result(raft.restore(backupMeta(KIB), backup()).error())).toBeNull();
   });
 
   it('still knows the space through a LogCache', async () => {
