@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { recordingLogger } from '../../../dev/fixtures/core.ts';
 import {
   type RunningServer,
   type ServerOptions,
@@ -246,4 +247,27 @@ it('lets a voter rejoin from an address that only an earlier entry lists', async
   expect(await joinAll(all)).toEqual([null, null, null]);
   await write(all, 'last');
   expect(all[2]?.fsm.applied).toEqual(['shared', 'missed', 'missed', 'last']);
+});
+
+it('reports no lost entries when a follower compares logs with its leader again', async () => {
+  const sim = new SimulatedCluster();
+  const { log: logger, lines } = recordingLogger();
+  const options = { config: { ...WHOLE_LOGS.config, maxAppendEntries: 4 } };
+  const a = await sim.found('a', options);
+  await sim.call(a, () => Promise.all(Array.from({ length: 400 }, () => a.apply('early'))));
+  const b = await sim.joined('b', a, { ...options, logger });
+  await sim.call(a, () => a.raft.leadershipTransfer());
+  await sim.call(b, () => b.apply('late'));
+  const first = await sim.start('c', options);
+  await sim.call(b, () => b.raft.addNonvoter('c', first.address));
+  await sim.until(() => first.raft.lastIndex() > 150);
+  // The leader must have all acknowledgments, or it would resend entries anyway.
+  sim.world.network.cut(b.address, first.address);
+  await sim.run(100);
+  // The configuration that it is replaying does not list its leader.
+  expect(first.members).toEqual(['a']);
+  const c = await sim.restart(first);
+  sim.world.network.heal();
+  await sim.until(() => c.fsm.applied.includes('late'));
+  expect(lines.filter((line) => line.includes('lost acknowledged'))).toEqual([]);
 });
