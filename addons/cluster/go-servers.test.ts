@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
+import { Configuration } from '../../index.ts';
 import type { RaftProbeResult } from '../admin/diagnosis/status-responses.ts';
 import { RequestClient } from '../admin/protocol/request-client.ts';
 import { AdminClient } from '../admin/requests/admin-client.ts';
@@ -50,6 +51,25 @@ it.each<[string, Partial<RaftProbeResult> | null]>([
   if (change === null) probe.mockRejectedValueOnce(new Error('connection refused'));
   else probe.mockResolvedValue({ ...reply, ...change });
   expect(await read()).toBeNull();
+});
+
+it('asks a node that has replaced a Go server within one term', async () => {
+  const sim = new SimulatedCluster();
+  const servers = ['a', 'b', 'c'].map((id) => ({ id, address: `sim:${id}` }));
+  const imports = { members: new Configuration(servers), clusterID: '' };
+  const config = { heartbeatTimeout: 20_000, electionTimeout: 20_000 };
+  const a = await sim.start('a', { imports });
+  const b = await sim.start('b', { imports, config, serves: 'go' });
+  // While c runs Go, the cluster gets no ID.
+  await sim.start('c', { imports, config, serves: 'go' });
+  await sim.call(a, () => a.apply('first'));
+  const metas = async () => (await sim.call(a, () => a.cluster.members())).map(({ meta }) => meta);
+  for (const waitMs of [1500, 2500, 4500, 1500]) {
+    expect(await metas()).toEqual([{}, null, null]);
+    await sim.run(waitMs);
+  }
+  await sim.restart(b, b.address, { serves: 'cluster' });
+  expect(await metas()).toEqual([{}, {}, null]);
 });
 
 it('finds out within the term that the leader has called serveCluster() late', async () => {

@@ -13,15 +13,15 @@ interface Verdict {
 }
 
 /** Only quorate sends these fields. */
-function mayBeGo({ clusterID, isNew }: RaftProbeResult): boolean {
-  return clusterID === undefined && isNew === undefined;
+function mayBeGo({ clusterID, needsClusterID, isNew }: RaftProbeResult): boolean {
+  return clusterID === undefined && needsClusterID === undefined && isNew === undefined;
 }
 
 /**
  * The servers that were taken for Go servers, which log an error for every request, but none for a
- * Raft probe. A verdict cannot last the whole term: a node without a cluster ID looks the same until
- * it calls `serveCluster`, or while the network resets its connections. So it expires, after a pause
- * that doubles each time.
+ * Raft probe. A verdict cannot last the whole term: a node that neither has nor asks for a cluster ID
+ * looks the same until it calls `serveCluster`, or while the network resets its connections. So it
+ * expires, after a pause that doubles each time.
  */
 export class GoServers {
   readonly #verdicts = new Map<ServerAddress, Verdict>();

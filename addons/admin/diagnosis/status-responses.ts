@@ -7,6 +7,7 @@ export type RaftProbeResult = Pick<AdminStatus, 'id' | 'term' | 'lastIndex'> & {
   /** Absent for a Go server. */
   readonly isNew?: boolean | undefined;
   readonly clusterID?: string | undefined;
+  readonly needsClusterID?: boolean | undefined;
 };
 
 /** The outcome of a status request. */

@@ -155,12 +155,13 @@ function sendProbe(connection: ClientConnection, timeoutMs: number): Promise<Raf
     connection.send(parts, timeoutMs, readAppendEntriesResponse, (response) => {
       if (response.error !== null) return reject(response.error);
       const { term, lastLog: lastIndex } = response.response;
-      const { id, isNew, clusterID } = response.response.getRPCHeader();
+      const { id, isNew, clusterID, needsClusterID } = response.response.getRPCHeader();
       resolve({
         id: escapeName(utf8ToString(id)),
         term,
         lastIndex,
         ...(isNew && { isNew }),
+        ...(needsClusterID && { needsClusterID }),
         ...(clusterID && { clusterID: escapeName(utf8ToString(clusterID)) }),
       });
     });

@@ -95,13 +95,10 @@ it('has no meta for a server that only speaks Raft, until it calls serveCluster'
   expect((await onB.leader()).meta?.version).toBe(2);
 });
 
-it.each([
-  ['ERR_MALFORMED_MESSAGE', 'unknown request kind 79: this server is a newRaft() node'],
-  ['ERR_UNKNOWN_REQUEST', 'in other words'],
-])('has no meta for a release that answers %s, but forwards to it', async (code, message) => {
+it('has no meta for a server that does not know the request, but forwards to it', async () => {
   const sim = new SimulatedCluster();
   const { b } = await sim.three();
-  using _ = watchRequests(Object.assign(new RaftError('ERR_REMOTE', message), { code }));
+  using _ = watchRequests(new RaftError('ERR_UNKNOWN_REQUEST', 'unknown request kind 79'));
   expect(await sim.call(b, () => b.cluster.leader())).toMatchObject({ id: 'a', meta: null });
   const members = await sim.call(b, () => b.cluster.members());
   expect(members.map(({ meta }) => meta)).toEqual([null, {}, null]);
@@ -149,9 +146,10 @@ it('shares its requests among calls that overlap', async () => {
 it('reuses its connections, and rarely dials a server that only speaks Raft', async () => {
   const { sim, a, b } = await three();
   const [onA] = [await serve(sim, a), await serve(sim, b)];
+  await onA.versions();
   using dials = vi.spyOn(sim.world.network.delivery, 'connected');
   for (let count = 0; count < 20; count += 1) expect(await onA.versions()).toEqual([1, 1, null]);
-  expect(dials.mock.calls.length).toBeLessThanOrEqual(3);
+  expect(dials).not.toHaveBeenCalled();
   await serve(sim, await sim.restart(b), 2);
   expect(await onA.versions()).toEqual([1, 2, null]);
 });

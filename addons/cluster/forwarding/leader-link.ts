@@ -10,7 +10,7 @@ import { DialError } from '../../admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../../admin/requests/bodies.ts';
 import type { AdminRequest } from '../../admin/requests/request.ts';
 import { withLivenessCheck } from '../../forwarding/leader.ts';
-import { detectingUnsupported, isUnknownRequest, UnsupportedServerError } from '../call-once.ts';
+import { detectingUnsupported, UnsupportedServerError } from '../call-once.ts';
 import { addresseeOf, dialAddress, type LocalServer } from '../local-server.ts';
 import {
   type Addressee,
@@ -170,7 +170,8 @@ export class LeaderLink {
     this.#meta ??= this.greeted
       .then(() => this.#untilRetired(this.#call(META)))
       .catch((error: unknown) => {
-        if (error instanceof UnsupportedServerError || isUnknownRequest(error)) return null;
+        if (error instanceof UnsupportedServerError || hasCode(error, 'ERR_UNKNOWN_REQUEST'))
+          return null;
         this.#meta = null;
         throw error;
       });

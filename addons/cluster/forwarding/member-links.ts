@@ -4,6 +4,7 @@ import { asError, hasCode } from '../../../raft/internal.ts';
 import { RequestClient } from '../../admin/protocol/request-client.ts';
 import { DialError } from '../../admin/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../../admin/requests/bodies.ts';
+import { detectingUnsupported } from '../call-once.ts';
 import { addresseeOf, dialAddress, type LocalServer } from '../local-server.ts';
 import { META } from '../requests.ts';
 
@@ -33,14 +34,15 @@ export class MemberLinks {
 
   /** Resolves with `null` if the member cannot tell. */
   meta(member: LeaderInfo): Promise<Uint8Array | null> {
-    const { clock } = this.#local;
+    const { clock, closing } = this.#local;
     const address = dialAddress(this.#local, member);
     const key = `${address}\n${member.id}`;
     for (const [skipped, untilMs] of this.#skippedUntilMs) {
       if (untilMs <= clock.monotonicMs()) this.#skippedUntilMs.delete(skipped);
     }
     if (this.#skippedUntilMs.has(key)) return Promise.resolve(null);
-    const ask = () => this.#ask(address, member);
+    const ask = () =>
+      detectingUnsupported(this.#local, address, closing, () => this.#ask(address, member));
     const request =
       this.#requests.get(key) ??
       ask()
