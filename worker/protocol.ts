@@ -95,6 +95,7 @@ export interface BuildTask {
   readonly sinkID: string;
   /** An existing, empty file, or `null` if the snapshot must be sent over `port`. */
   readonly outputPath: string | null;
+  readonly ignoresSpace: boolean;
 }
 
 /**

@@ -89,7 +89,7 @@ function lateWriteHandler(report: () => void): () => void {
 export const build: ThreadTasks['build'] = async (task) => {
   assert(createFSM !== undefined, 'a build was requested before the FSM module was loaded');
   const main = new StreamClient(task.port);
-  const sink = new BuildOutput(task.sinkID, task.outputPath, main);
+  const sink = new BuildOutput(task.sinkID, task.outputPath, main, task.ignoresSpace);
   try {
     await storeOperation(() => sink.open());
     if (task.base !== null) initialState = undefined;

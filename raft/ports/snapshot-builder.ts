@@ -23,6 +23,8 @@ export interface SnapshotBuild {
   readonly config: ReplayConfig;
   /** Receives the new snapshot. Only the node closes or cancels it. */
   readonly sink: SnapshotSink;
+  /** True to write the snapshot whatever free space the disk reports. */
+  readonly ignoresSpace?: boolean;
   /** Aborted by a restore or by shutdown. */
   readonly signal: AbortSignal;
   /** Tells the node that the build is not stuck. */

@@ -24,6 +24,7 @@ const FSM = `export default (mib = 0) => ({
 })`;
 
 const PROGRAM = `
+import { statfsSync, writeFileSync } from 'node:fs';
 import { Configuration, defaultConfig, newRaft, silentLogger as logger } from 'quorate';
 import { durableMap, replicatedMap, startReplica } from 'quorate/replica';
 import { newFileSnapshotStore } from 'quorate/snapshot';
@@ -39,7 +40,7 @@ async function startNode() {
   const store = await (kind === 'LMDB' ? newLMDBStore : newWALStore)(disk + '/raft');
   const fsm = kind === 'worker' ? await withSnapshotWorker(fsmURL, null, { verify: false }) : (await import(fsmURL)).default();
   const [, transport] = newInmemTransport('a');
-  const config = { ...defaultConfig(), localID: 'a', logger };
+  const config = { ...defaultConfig(), localID: 'a', logger, ...(scenario === 'off' && { maxLogBytes: Infinity }) };
   const raft = await newRaft(config, fsm, store, store, await newFileSnapshotStore(disk, 2), transport);
   await raft.bootstrapCluster(new Configuration([{ id: 'a', address: 'a' }]));
   await raft.leaderCh().receive();
@@ -63,6 +64,13 @@ if (scenario === 'rewrite') {
   const bytes = new Uint8Array(2 ** 18);
   for (let round = 0; round < 100; round += 1) await Promise.all([1, 2, 3, 4].map(() => write(bytes)));
   console.log('applied');
+} else if (scenario === 'off') {
+  const raft = await startNode();
+  await raft.apply(Uint8Array.of(1));
+  const { bavail, bsize } = statfsSync(disk);
+  writeFileSync(disk + '/other', new Uint8Array(bavail * bsize - 1_250_000));
+  await raft.snapshot();
+  console.log('stored');
 } else {
   const raft = await startNode();
   await raft.apply(Uint8Array.of(60));
@@ -99,5 +107,13 @@ it.for(['WAL', 'worker'])(
   { timeout: HANG_LIMIT_MS },
   async (kind, context) => {
     expect(await run(context, 'outgrow', kind)).toContain('not enough disk space for a snapshot');
+  },
+);
+
+it.for(['WAL', 'worker'])(
+  'lets a snapshot take the reserve with maxLogBytes at Infinity (%s)',
+  { timeout: HANG_LIMIT_MS },
+  async (kind, context) => {
+    expect(await run(context, 'off', kind)).toBe('stored');
   },
 );
