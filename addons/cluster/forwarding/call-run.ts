@@ -3,7 +3,6 @@
 import type { ApplyOutcome } from '../../../index.ts';
 import { throwInvalid } from '../../../internal/checks.ts';
 import { readValue } from '../../../internal/codec/read-value.ts';
-import { writeValue } from '../../../internal/codec/write-value.ts';
 import { ownError } from '../../../internal/own-error.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { isError, isPlainObject } from '../../../internal/type-guards.ts';
@@ -12,7 +11,7 @@ import { asError, hasCode, wrapError } from '../../../raft/internal.ts';
 import { assertJob } from '../../forwarding/job.ts';
 import type { CallContext } from '../cluster-member.ts';
 import { type CommandResult, refused } from './batch-format.ts';
-import { copyFailure, encodeResponse, TAGGED } from './responses.ts';
+import { copyFailure, encodeResponse, TAGGED, writeFields } from './responses.ts';
 import type { Write } from './write.ts';
 
 /** This server's handlers, by name. */
@@ -35,7 +34,7 @@ export function readHandlers(calls: unknown = {}): Handlers {
 export function encodeCall(name: string, argument: unknown): Uint8Array | Error {
   assertString('name', name);
   try {
-    return writeValue([name, argument], TAGGED);
+    return writeFields('argument', [name, argument]);
   } catch (error) {
     return wrapError('ERR_INVALID_COMMAND', `the argument of ${name} is not plain data`, error);
   }
@@ -47,6 +46,17 @@ export function passOnThrown(call: Write, outcome: ApplyOutcome, error: Error): 
   call.learn(outcome);
   call.reject(error.cause);
   return true;
+}
+
+/** Keeps the fields of a thrown `{ code, message }`. */
+function thrownError(thrown: unknown): Error {
+  if (isError(thrown)) return thrown;
+  const { name = 'Error', message, code, outcome }: Record<string, unknown> = Object(thrown);
+  return Object.assign(asError(typeof message === 'string' ? message : thrown), {
+    name,
+    code,
+    outcome,
+  });
 }
 
 /** A handler at work. It is answered once: by the handler, or by {@link abort} before that. */
@@ -79,7 +89,7 @@ export class CallRun {
         },
       });
     } catch (thrown) {
-      const cause = asError(thrown);
+      const cause = thrownError(thrown);
       if (outcome === 'not-applied') return this.#end(refused(cause, index));
       // The handler has run, but neither that nor the outcome of its own command tells what it did.
       if ((Reflect.get(cause, 'outcome') ?? outcome) !== outcome) outcome = 'unknown';

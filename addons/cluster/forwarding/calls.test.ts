@@ -35,6 +35,8 @@ function serve({ raft, id, fsm }: RunningServer) {
         cluster.apply(utf8(command), { signal, timeout: 300 }),
       large: () => new Uint8Array(1_000_000).fill(runs.push('large'), 0, 1),
       set: () => new Set(),
+      reject: (fields: object) => Promise.reject(fields),
+      assign: (fields: object) => Promise.reject(Object.assign(new Error(), fields)),
     },
   });
   return { cluster, runs, signals, release, reasons: () => signals.map((one) => one.reason?.code) };
@@ -105,6 +107,24 @@ it.each(CALLERS)('tells %s at once what became of a call that failed', async (na
   expect(thrown).toMatchObject({ name: 'RangeError', message: 'too far', outcome: 'applied' });
   expect(a.runs).toEqual(['ERR_NOT_LEADER', 'ERR_NOT_APPLIED']);
   expect(sim.world.scheduler.nowMs - startMs).toBeLessThan(1000);
+});
+
+it.each(CALLERS)('gives %s the message and code of whatever a handler throws', async (name) => {
+  const { sim, ...servers } = await three();
+  const { server, cluster } = servers[name];
+  const fields = { name: 'Refusal', message: 'no such host', code: 'E_HOST' };
+  const plain = await sim.call(server, () => cluster.call('reject', fields).error());
+  expect(plain).toMatchObject({ ...fields, outcome: 'applied' });
+  const unprintable = { message: { toString: 1 }, code: 'E_HOST' };
+  const odd = await sim.call(server, () => cluster.call('assign', unprintable).error());
+  expect(odd).toMatchObject({ code: 'E_HOST', outcome: 'applied' });
+});
+
+it('names the part of an argument or a result that cannot be copied', async () => {
+  const { sim, b } = await three();
+  const echo = () => b.cluster.call('echo', { tags: new Set() });
+  await expect(sim.call(b.server, echo)).rejects.toThrow(': argument.tags: a Set');
+  await expect(sim.call(b.server, () => b.cluster.call('set'))).rejects.toThrow('response: a Set');
 });
 
 it.each(CALLERS)("does not tell %s that a handler's doubtful write was applied", async (name) => {

@@ -7,7 +7,7 @@ import { writeValue } from '../../../internal/codec/write-value.ts';
 import { receivedError } from '../../../internal/raft-error.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { assertString } from '../../../internal/validators.ts';
-import { codeOf, wrapError } from '../../../raft/internal.ts';
+import { asError, codeOf, wrapError } from '../../../raft/internal.ts';
 import { MAX_RESPONSE_BYTES, truncateErrorText } from '../../admin/protocol/frames.ts';
 import { oncePerCause } from './write.ts';
 
@@ -18,12 +18,28 @@ const SHORT_TEXT_LENGTH = 1024;
 /** Tags carry the values that plain MessagePack cannot. */
 export const TAGGED = { ...COMMAND_LIMITS, hasTags: true };
 
+/** Unlike `String`, it does not throw for an object without `toString`. */
+function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : asError(value).message;
+}
+
+/** Encodes `fields`. An error's path begins with `name`, in place of the last field's position. */
+export function writeFields(name: string, fields: readonly unknown[]): Uint8Array {
+  try {
+    return writeValue(fields, TAGGED);
+  } catch (error) {
+    const position = `[${fields.length - 1}]`;
+    if (!(isError(error) && error.message.startsWith(position))) throw error;
+    throw new TypeError(name + error.message.slice(position.length));
+  }
+}
+
 /** Returns `[value]`, or the `[name, message, code]` of an error. */
 function toArray(response: unknown): unknown[] {
   if (!isError(response)) return [response];
   const code: unknown = Reflect.get(response, 'code');
   const isPlain = typeof code === 'string' || typeof code === 'number';
-  return [String(response.name), wellFormed(String(response.message)), isPlain ? code : null];
+  return [textOf(response.name), wellFormed(textOf(response.message)), isPlain ? code : null];
 }
 
 function toError([name, message, code]: readonly unknown[]): Error {
@@ -42,7 +58,7 @@ export function encodeResponse(
 ): Uint8Array | null {
   if (response === undefined) return null;
   try {
-    const bytes = writeValue(toArray(response), TAGGED).slice();
+    const bytes = writeFields('response', toArray(response)).slice();
     if (bytes.length > MAX_ENCODED_BYTES) {
       throw new Error(`expected at most ${MAX_ENCODED_BYTES} bytes, got ${bytes.length}`);
     }
