@@ -12,17 +12,22 @@ export function assertJob(job: unknown, name = 'job'): void {
   }
 }
 
-/** Runs a job once. Returns `null` if it was aborted, and so has to run again. */
+/**
+ * Runs a job once. Returns `null` if it was aborted, and so has to run again.
+ *
+ * @param isFailure true for an error that must be thrown even after an abort
+ */
 export async function runJob<T>(
   signal: AbortSignal,
   job: () => MaybePromise<T>,
+  isFailure?: (error: unknown, signal: AbortSignal) => boolean,
 ): Promise<{ readonly result: T } | null> {
   try {
     const result = await job();
     return signal.aborted ? null : { result };
   } catch (error) {
     // A job that forwards its signal typically throws when aborted.
-    if (signal.aborted) return null;
+    if (signal.aborted && !isFailure?.(error, signal)) return null;
     throw error;
   }
 }

@@ -83,7 +83,7 @@ export class NodeMonitor {
       this.#fsmBlockedMs += blockedMs;
     };
     node.access.filterLog((logger) => new QuietLogger(logger, clock, changes, onFsmBlocked));
-    node.access.onUserRestore(() => changes.restored());
+    node.access.onUserRestore((hasReplaced) => hasReplaced && changes.restored());
     // Bound label cardinality: meters retain labels, and each diskless worker has a new ID.
     node.access.labelPeers((id) => (isDisklessWorker({ id }) ? 'workers' : id));
     node.registerObserver({ observe: ({ data }) => void this.#observe(changes, data) });

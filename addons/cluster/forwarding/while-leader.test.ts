@@ -242,3 +242,48 @@ it('starts again after a restore that is refused', async () => {
   await sim.run(100);
   expect(states()).toEqual(['ERR_ABORTED_BY_RESTORE', 'running']);
 });
+
+it('lets a job restore a backup with its own signal', async () => {
+  const sim = new SimulatedCluster();
+  const a = await sim.found('a');
+  await sim.call(a, () => a.apply('kept'));
+  const { meta, reader } = await backUp(sim, a);
+  await sim.call(a, () => a.apply('discarded'));
+  const { runs } = await startJob(sim, a, async (signal) => {
+    if (a.fsm.applied.length > 1) await a.raft.restore(meta, reader, signal);
+  });
+  await sim.run(500);
+  expect([runs.length, a.fsm.applied]).toEqual([2, ['kept']]);
+});
+
+it('counts it as a failure if the restore of a job is refused', async () => {
+  const sim = new SimulatedCluster();
+  const a = await sim.found('a');
+  await sim.call(a, () => a.apply('x'));
+  const { meta } = await backUp(sim, a);
+  async function* empty() {}
+  const { runs } = await startJob(sim, a, () => a.raft.restore(meta, empty()));
+  await sim.run(1000);
+  expect(runs.length).toBeLessThanOrEqual(4);
+  expect((await sim.request(a, STATUS, null)).jobFailure).toMatchObject({ count: runs.length });
+});
+
+it('logs a restore only once it has replaced the state, and no failure of a job', async () => {
+  const sim = new SimulatedCluster();
+  const log = vi.fn();
+  const logger = { ...silentLogger, warn: log, error: log, child: undefined } as never;
+  const a = await sim.found('a', { logger });
+  await sim.call(a, () => a.apply('x'));
+  const { meta, reader } = await backUp(sim, a);
+  async function* empty() {}
+  await startJob(sim, a, async (signal) => {
+    for (;;) await a.apply('tick', signal);
+  });
+  const logged = () => JSON.stringify(log.mock.calls).match(/restored a backup|job failed/g);
+  await sim.run(20);
+  await sim.call(a, () => a.raft.restore(meta, empty()).error());
+  expect(logged()).toBeNull();
+  await sim.run(20);
+  await sim.call(a, () => a.raft.restore(meta, reader));
+  expect(logged()).toEqual(['restored a backup']);
+});
