@@ -22,6 +22,7 @@ const USAGE = 'usage: npm run test:mutation -- [NAME...] [--seed N] [--seeds N]'
 /** The seed budget per mutant. The cost of a seed varies by simulator. */
 const MAX_SEEDS = {
   raft: 80,
+  smallDisks: 40,
   cluster: 100,
   replicas: 40,
   workers: 40,

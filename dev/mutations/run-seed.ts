@@ -5,6 +5,7 @@
 import { runCluster } from '../sim/cluster/run.ts';
 import { gossipSearch } from '../sim/gossip/search.ts';
 import { runSimulation } from '../sim/raft/simulator.ts';
+import { smallDiskRun } from '../sim/raft/space/small-disk-runs.ts';
 import { runDiagnosis } from '../sim/replica/diagnosis/run.ts';
 import { runPlatform } from '../sim/replica/platform/run.ts';
 import { runReplicas } from '../sim/replica/run.ts';
@@ -14,6 +15,11 @@ import { runWorkers } from '../sim/replica/workers/run.ts';
 /** Like `RaftSearch`, but does not shrink failures. */
 export async function raft(seed: number): Promise<string | null> {
   return formatViolation(await runSimulation({ seed, traceLines: 0 }));
+}
+
+/** Gives every seed small disks. */
+export async function smallDisks(seed: number): Promise<string | null> {
+  return formatViolation(await runSimulation({ ...smallDiskRun(seed), traceLines: 0 }));
 }
 
 function formatViolation({ violation }: Pick<RunResult, 'violation'>): string | null {

@@ -1,0 +1,68 @@
+import type { Mutant } from '../mutant.ts';
+
+/** Mutants that fill a small disk, or refuse commands that they should take. */
+export const spaceMutants: readonly Mutant[] = [
+  {
+    name: 'leader-ignores-room',
+    title: 'a leader appends commands until its disk is full',
+    file: 'raft/runtime/main-loop/main-loop.ts',
+    find: 'this.#proposals.bytes >= openBytes',
+    replace: 'false',
+    search: 'smallDisks',
+    test: 'raft/test/space/full-disk.slow.test.ts',
+  },
+  {
+    name: 'follower-ignores-room',
+    title: 'a follower stores entries until its disk is full',
+    file: 'raft/runtime/space/append-gate.ts',
+    find: 'return !this.#addsCommands(request);',
+    replace: 'return true;',
+    search: 'smallDisks',
+    test: 'raft/test/space/full-disk.slow.test.ts',
+  },
+  {
+    name: 'snapshot-fills-disk',
+    title: 'a snapshot that cannot fit takes the last free bytes',
+    file: 'internal/files/disk-space.ts',
+    find: 'if (leftBytes >= 0) return;',
+    replace: 'return;',
+    search: 'smallDisks',
+    test: 'raft/test/space/full-disk.slow.test.ts',
+  },
+  {
+    name: 'refused-command-appended',
+    title: 'a command is appended although its caller gets ERR_NO_SPACE',
+    file: 'raft/runtime/main-loop/main-loop.ts',
+    find: 'this.#proposals.dequeue()?.reject(verdict);',
+    replace: 'next.reject(verdict); return true;',
+    search: 'smallDisks',
+    test: 'raft/test/space/full-disk.slow.test.ts',
+  },
+  {
+    name: 'full-server-stays-full',
+    title: 'writes do not resume once there is room',
+    file: 'raft/runtime/space/space-keeper.ts',
+    find: 'if (isFull === this.#isFull) return;',
+    replace: 'if (this.#isFull || !isFull) return;',
+    search: 'smallDisks',
+    test: 'raft/test/space/full-disk.slow.test.ts',
+  },
+  {
+    name: 'deletions-refused',
+    title: 'a full cluster refuses the commands that would free space',
+    file: 'raft/runtime/space/command-gate.ts',
+    find: '!this.#freesSpace(proposal)',
+    replace: 'true',
+    search: 'smallDisks',
+    test: 'raft/test/space/full-disk.slow.test.ts',
+  },
+  {
+    name: 'trailing-logs-ignore-room',
+    title: 'old entries fill the disk, so that a small state causes refusals',
+    file: 'raft/runtime/space/space-rules.ts',
+    find: 'trailingBytes: policy.limitsTrailing',
+    replace: 'trailingBytes: false',
+    search: 'smallDisks',
+    test: 'raft/test/space/false-alarms.slow.test.ts',
+  },
+];
