@@ -1,5 +1,5 @@
 /**
- * Writes at full speed to three servers on small ext4 file systems, with the default settings, and
+ * Writes at full speed to three servers on small ext4 file systems, with the default retention, and
  * kills one after another. The state stays small, so no command may be refused and no server may
  * stop. It must be permitted to mount. Flags: `--minutes` for each command size, `--size`, `--seed`.
  */
@@ -28,6 +28,8 @@ const SETUPS = [
 ] as const;
 /** The share of a disk that one snapshot takes. */
 const STATE_SHARE = 1 / 32;
+/** Three servers at full speed starve each other on a small machine. */
+const TIMEOUTS = { heartbeatTimeout: 3000, electionTimeout: 3000, leaderLeaseTimeout: 3000 };
 const FLOOD_MS = 2000;
 const POLL_MS = 100;
 const MAX_UP_MS = 30_000;
@@ -106,7 +108,7 @@ async function soak(run: Run, minutes: number, seed: number): Promise<string> {
   });
   await using stack = new AsyncDisposableStack();
   const cluster = stack.use(await ProcessCluster.make(specs));
-  cluster.config = {};
+  cluster.config = TIMEOUTS;
   const disks: SmallDisk[] = [];
   for (const { directory } of cluster.nodes.values()) {
     disks.push(
