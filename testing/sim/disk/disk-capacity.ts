@@ -23,6 +23,8 @@ export class DiskCapacity {
   totalBytes: number;
   /** The space that other programs use. */
   otherBytes = 0;
+  /** How often the disk was measured. */
+  measurements = 0;
   readonly #contents: Contents;
   readonly #overflowed: (missingBytes: number) => void;
   #storeFileBytes = 0;
@@ -52,6 +54,7 @@ export class DiskCapacity {
   }
 
   measure(): DiskSpace {
+    this.measurements += 1;
     return { device: 0, totalBytes: this.totalBytes, freeBytes: Math.max(0, this.freeBytes) };
   }
 

@@ -1,15 +1,14 @@
-import { reserveOf } from '../../../../internal/files/disk-space.ts';
-import { type Random, randomInteger } from '../../../../internal/random.ts';
+import type { Random } from '../../../../internal/random.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import type { DiskCapacity } from '../../../../testing/sim/disk/disk-capacity.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import type { Calls } from '../clients/calls.ts';
 import { BulkClients, isDeletion } from './bulk-clients.ts';
+import { runOtherProgram } from './other-program.ts';
 import type { SpacePlan } from './small-disk-runs.ts';
 
 const RETRY_MS = 20;
-const MAX_CROWDING_MS = 1500;
 /** An enlarged disk holds every snapshot of a state that filled the old one. */
 const ENLARGEMENT = 16;
 
@@ -48,10 +47,10 @@ export class SmallDisks {
   /** Starts the load, which ends with the fault phase. */
   start(): void {
     this.#clients.start();
-    const all = this.#capacities();
+    const all = this.#cluster.nodes;
     const one = oneOf(this.#random, all);
     const crowded = { none: [], one: one ? [one] : [], all }[this.#plan.crowded];
-    for (const capacity of crowded) this.#crowd(capacity);
+    for (const { disk } of crowded) runOtherProgram(this.#cluster, disk, this.#random);
   }
 
   /** Call this once the faults have stopped. It leaves the cluster with room. */
@@ -69,10 +68,11 @@ export class SmallDisks {
       if (!(await waitFor(() => isDone))) this.#violated('liveness-on-small-disks', what);
     };
     this.#checkRefusals();
+    // A read needs a commit in the leader's term, so a majority must be able to store the backlog.
+    for (const capacity of this.#capacities()) capacity.otherBytes = 0;
     await expect('no read succeeded on full disks', (done) => this.#read(done));
     const { remedy } = this.#plan;
     this.#cluster.world.write?.('--', `remedy: ${remedy}`);
-    for (const capacity of this.#capacities()) capacity.otherBytes = 0;
     if (remedy === 'delete') {
       await expect('deletions did not succeed', (done) => this.#clients.deleteSome() && done());
     } else {
@@ -94,18 +94,6 @@ export class SmallDisks {
       if (node.raft === null || this.#calls.countPending('read', node.process) > 0) return;
       const ended = (error: Error | null) => error === null && done();
       this.#calls.track(node, 'read', node.raft.readIndex(), { ended });
-    });
-  }
-
-  /** Another program repeatedly releases its space, or takes up to all but the reserve. */
-  #crowd(capacity: DiskCapacity): void {
-    this.#cluster.later(randomInteger(this.#random, 1, MAX_CROWDING_MS), () => {
-      const spareBytes = Math.max(0, capacity.freeBytes - reserveOf(capacity));
-      const share = oneOf(this.#random, [0, 0.5, 0.9, 1]);
-      capacity.otherBytes = share && capacity.otherBytes + Math.floor(share * spareBytes);
-      const { id } = this.#cluster.nodes.find(({ disk }) => disk.capacity === capacity) ?? {};
-      this.#cluster.world.write?.(id ?? '--', `another program uses ${capacity.otherBytes} bytes`);
-      this.#crowd(capacity);
     });
   }
 
