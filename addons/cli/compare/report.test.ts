@@ -33,3 +33,7 @@ it('reminds the operator to pass the same connection flags to suggested commands
 it('advises keeping all data if no state has a majority', () => {
   expect(reportOn(['A', 'B', 'C'])).toContain('keep the data of every server, and follow docs/');
 });
+
+it('names snapshot() as a cause, because a timestamp in it makes equal states differ', () => {
+  expect(reportOn(['A', 'B', 'C'])).toContain('apply() and snapshot() must be deterministic');
+});

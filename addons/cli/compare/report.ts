@@ -13,7 +13,7 @@ import { type Difference, reorderedMachines } from './differences.ts';
 
 const MAX_ROWS = 30;
 const FIX_CODE_ADVICE =
-  'do: fix the code first: apply() must be deterministic (no clock, randomness or external state)';
+  'do: fix the code first: apply() and snapshot() must be deterministic (no clock, randomness or external state)';
 
 /** The result of comparing all members at one log index. */
 export interface Comparison {
