@@ -3,7 +3,7 @@ import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { hasCode } from '../../../../raft/errors.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import type { Calls } from '../clients/calls.ts';
-import type { SpacePlan } from './small-disk-runs.ts';
+import type { SpacePlan } from './space-plan.ts';
 
 const TICK_MS = 10;
 /** The clients write at most one disk's worth in this time. */

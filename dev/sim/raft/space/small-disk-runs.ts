@@ -8,6 +8,7 @@ import { drawDurableShare } from '../../durable/databases.ts';
 import { drawBuilderShare } from '../builds/snapshot-builders.ts';
 import type { SimulationOptions } from '../run-options.ts';
 import { drawThreadShare } from '../threads/fsm-threads.ts';
+import type { SpacePlan } from './space-plan.ts';
 
 /** Fraction of the otherwise ordinary runs that have small disks. */
 const SMALL_DISK_FRACTION = 0.05;
@@ -15,22 +16,6 @@ const SMALL_DISK_FRACTION = 0.05;
 const SCALE = 128;
 const MIB = 2 ** 20 / SCALE;
 const DURATION_MS = 3000;
-
-/** What happens in a run with small disks. */
-export interface SpacePlan {
-  /** Whether commands rewrite a small state, or grow it until it does not fit. */
-  readonly load: 'rewrites' | 'grows';
-  /** On how many disks another program takes and releases space. It never takes the reserve. */
-  readonly crowded: 'none' | 'one' | 'all';
-  /** How the cluster gets room after the faults, once the other program has released its space. */
-  readonly remedy: 'enlarge' | 'delete';
-  /** The size of the largest command. */
-  readonly commandBytes: number;
-  /** The number of commands in flight. */
-  readonly clients: number;
-  /** `Config.maxLogBytes`. */
-  readonly maxLogBytes: number;
-}
 
 function scaledLimits(): NodeLimits {
   const sizes = Object.entries(NODE_LIMITS).filter(([name]) => name.endsWith('Bytes'));

@@ -6,7 +6,7 @@ import type { SupervisedCluster } from '../../../../testing/sim/world/supervised
 import type { Calls } from '../clients/calls.ts';
 import { BulkClients, isDeletion } from './bulk-clients.ts';
 import { runOtherProgram } from './other-program.ts';
-import type { SpacePlan } from './small-disk-runs.ts';
+import type { SpacePlan } from './space-plan.ts';
 
 const RETRY_MS = 20;
 /** An enlarged disk holds every snapshot of a state that filled the old one. */
