@@ -126,7 +126,7 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'founder-gets-no-list',
     title: 'a founder that no leader has reached takes an emptied voter for another founder',
     file: 'raft/core/membership/emptied-voters.ts',
-    find: 'if (isMember && leadership === null) return self.header;',
+    find: 'if (!wasRemoved && leadership === null) return self.header;',
     replace: 'return self.header;',
     search: 'raft',
     test: 'raft/test/membership/emptied-voter.test.ts',
@@ -136,7 +136,7 @@ export const membershipMutants: readonly Mutant[] = [
     title:
       'the founders of a rebuilt cluster learn from an old server that they are emptied voters',
     file: 'raft/core/membership/emptied-voters.ts',
-    find: 'if (isMember && leadership === null) return self.header;',
+    find: 'if (!wasRemoved && leadership === null) return self.header;',
     replace: '',
     search: 'raft',
     test: 'raft/test/membership/emptied-voter.test.ts',

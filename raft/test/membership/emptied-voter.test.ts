@@ -289,6 +289,20 @@ describe('a founder that no leader has reached', () => {
     },
   );
 
+  it('rebuilds a cluster with a new name, which an old server does not know', async () => {
+    const { nodes, time, a, b, c: old } = await started(3);
+    await time.result(a.stop());
+    const [c, d] = [await empty(nodes, old), nodes.add()];
+    await time.pass(1000);
+    for (const founder of [d, c]) {
+      await bootstrap(founder, listOf(b, c, d));
+      await start(nodes, founder);
+      await time.pass(1000);
+    }
+    await time.result((await nodes.leader([c, d])).raft.apply(utf8('new')));
+    await nodes.close();
+  });
+
   it.each([2, 3, 4])('rebuilds a cluster of %i beside its old servers', async (count) => {
     const nodes = await new TestCluster().start(count);
     await nodes.leader();
