@@ -24,7 +24,7 @@ const FSM = `export default (mib = 0) => ({
 })`;
 
 const PROGRAM = `
-import { statfsSync, writeFileSync } from 'node:fs';
+import { statfsSync, statSync, writeFileSync } from 'node:fs';
 import { Configuration, defaultConfig, newRaft, silentLogger as logger } from 'quorate';
 import { durableMap, replicatedMap, startReplica } from 'quorate/replica';
 import { newFileSnapshotStore } from 'quorate/snapshot';
@@ -64,6 +64,10 @@ if (scenario === 'rewrite') {
   const bytes = new Uint8Array(2 ** 18);
   for (let round = 0; round < 100; round += 1) await Promise.all([1, 2, 3, 4].map(() => write(bytes)));
   console.log('applied');
+} else if (scenario === 'grow') {
+  const raft = await startNode();
+  for (let at = 0; at < 600; at += 1) await raft.apply(new Uint8Array(2 ** 18));
+  console.log(statSync(disk + '/raft/data.mdb').size / 2 ** 20);
 } else if (scenario === 'off') {
   const raft = await startNode();
   await raft.apply(Uint8Array.of(1));
@@ -82,11 +86,16 @@ if (scenario === 'rewrite') {
 process.exit();
 `;
 
-/** Runs a scenario with the built package, on a private file system of 48 MiB. */
-async function run(context: TestContext, scenario: string, kind: string): Promise<string> {
+/** Runs a scenario with the built package, on a private file system. */
+async function run(
+  context: TestContext,
+  scenario: string,
+  kind: string,
+  mib = 48,
+): Promise<string> {
   needs(context, 'mount namespaces');
   const disk = await temporaryDirectory(context.onTestFinished);
-  const script = 'mount -t tmpfs -o size=48m small "$3" && exec "$@"';
+  const script = `mount -t tmpfs -o size=${mib}m small "$3" && exec "$@"`;
   const command = [process.execPath, '-', disk, scenario, kind, await freeAddress()];
   const args = ['-rm', 'sh', '-c', script, 'sh', ...command];
   const running = promisify(execFile)('unshare', args, { timeout: HANG_LIMIT_MS });
@@ -117,3 +126,9 @@ it.for(['WAL', 'worker'])(
     expect(await run(context, 'off', kind)).toBe('stored');
   },
 );
+
+it('keeps the file of an LMDB log from taking the space of a later state', {
+  timeout: HANG_LIMIT_MS,
+}, async (context) => {
+  expect(Number(await run(context, 'grow', 'LMDB', 256))).toBeLessThan(56);
+});
