@@ -56,3 +56,22 @@ it('advises on a lost disk only after removing a server that was not running wit
     'stop c if it is still running, and keep it stopped',
   );
 });
+
+/** Views the cluster through a server with the ID b that is dialed at an unlisted address. */
+function viewThrough(advertised: string, changes: StatusOverrides = {}): View {
+  const survey = clusterFixture(changes);
+  const contact = clusterFixture({ b: { address: advertised } })
+    .servers.filter(({ id }) => id === 'b')
+    .map((one) => ({ ...one, address: 'other:7400' }));
+  return viewOf({ ...survey, servers: [...contact, ...survey.servers] }, 'other:7400');
+}
+
+it('does not change the original when it is given the address of a copy', () => {
+  expect(() => viewThrough('other:7400')).toThrow('b also runs at 10.0.0.2:7400');
+});
+
+it('accepts the address of a tunnel, or of a server that has moved', () => {
+  expect(viewThrough('10.0.0.2:7400').leader.id).toBe('a');
+  expect(viewThrough('other:7400', { b: CONNECTION_REFUSED }).leader.id).toBe('a');
+  expect(viewThrough('other:7400', { b: { address: 'other:7400' } }).leader.id).toBe('a');
+});

@@ -74,6 +74,18 @@ function noLeaderError(survey: StatusResponses, address: string, contact: AdminS
   return refusal(reason, advice, Exit.CannotRun);
 }
 
+/** A copy lists its original's members, so a change made through it would reach the original. */
+function assertIsNoCopy(survey: StatusResponses, contact: AdminStatus, leader: AdminStatus): void {
+  const listed = leader.members.find(({ id }) => id === contact.id)?.address;
+  const isOriginal = ({ id, address, hasData }: AdminStatus): boolean =>
+    hasData && id === contact.id && address === listed && address !== contact.address;
+  if (!statusesOf(survey).some(isOriginal)) return;
+  throw refusal(
+    `${contact.id} also runs at ${listed}, so the server at ${contact.address} is a copy`,
+    `stop the copy; to change the original cluster, pass ${leader.address}`,
+  );
+}
+
 /** Builds the view from the server at `address`. Throws if no leader can accept changes. */
 export function viewOf(survey: StatusResponses, address: string): View {
   const contact = contactOf(survey, address);
@@ -86,6 +98,7 @@ export function viewOf(survey: StatusResponses, address: string): View {
     );
     throw noLeaderError(survey, address, contact);
   }
+  assertIsNoCopy(survey, contact, leader);
   const responding = survey.servers.filter(({ id, response }) => {
     if (response.kind !== 'status') return response.kind === 'raft';
     const { status } = response;

@@ -11,7 +11,7 @@ import {
 import { ServerSuffrage } from '../../../index.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
 import { Routes } from './routes.ts';
-import { collectHealthInput } from './take-survey.ts';
+import { collectHealthInput, takeSurvey } from './take-survey.ts';
 
 const GO = { kind: 'raft', id: '', term: 4, lastIndex: LAST } as const;
 const NONVOTER = { id: 'd', address: 'd:7000', suffrage: ServerSuffrage.Nonvoter };
@@ -84,4 +84,23 @@ it.each([
 
 it('does not report an outage of a cluster that it has never seen', async () => {
   expect(await watch(STOPPED, STOPPED)).toEqual(['UNKNOWN', 'UNKNOWN']);
+});
+
+it("does not reach a clone's original through a non-voter that the clone has not found", async () => {
+  const cloned = MEMBERS.map((member) => ({ ...member, address: `${member.id}.clone:7400` }));
+  const clone = clusterFixture({ all: { unfound: ['d'] } }, [...cloned, NONVOTER]).servers;
+  const original = clusterFixture({ all: { term: 9 } }, [...MEMBERS, NONVOTER]).servers;
+  const { servers } = await takeSurvey(
+    {
+      known: new Routes(),
+      nowMs: () => NOW_MS,
+      query: async ({ id, address }) => {
+        const found = [...original, ...clone].find((one) => one.address === address);
+        return { id, address, response: found?.response ?? TIMED_OUT, via: '' };
+      },
+      healthCheck: () => Promise.reject(new Error('no health check')),
+    },
+    'b.clone:7400',
+  );
+  expect(servers.map(({ address }) => address).sort()).toEqual(cloned.map((one) => one.address));
 });

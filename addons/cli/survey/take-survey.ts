@@ -1,4 +1,5 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
+import type { AdminStatus } from '../../admin/admin-status.ts';
 import { buildClusterView, type ClusterView } from '../../admin/diagnosis/cluster-view.ts';
 import type { HealthCheck } from '../../admin/diagnosis/health-check.ts';
 import {
@@ -31,6 +32,14 @@ function idOf({ address, response }: QueriedServer, members: readonly Recipient[
 }
 
 /**
+ * Returns the members to query. An unfound non-voter is left out: if this cluster is a clone, it
+ * leads to the original, which has the same cluster ID.
+ */
+export function membersToQuery({ members, unfound }: AdminStatus): Recipient[] {
+  return members.filter(({ id }) => !unfound.includes(id));
+}
+
+/**
  * Queries the server at `address`, then every member reported by a server in its cluster, in
  * parallel. If it reports none, uses the previous survey's members, so `--watch` survives its loss.
  * A member that a roll call has found elsewhere is queried at both addresses.
@@ -47,7 +56,7 @@ export async function takeSurvey(
   const identity = { clusterID, clusterName };
   const membersOf = (server: QueriedServer): Recipient[] => {
     const status = ownStatusIn(identity, server);
-    return [...(status?.rollCall?.found ?? []), ...(status?.members ?? [])];
+    return status === null ? [] : [...(status.rollCall?.found ?? []), ...membersToQuery(status)];
   };
   const queried = new Map<ServerAddress, QueriedServer | null>();
   const isFirst = (member: Recipient): boolean =>
