@@ -75,3 +75,11 @@ it('accepts the address of a tunnel, or of a server that has moved', () => {
   expect(viewThrough('other:7400', { b: CONNECTION_REFUSED }).leader.id).toBe('a');
   expect(viewThrough('other:7400', { b: { address: 'other:7400' } }).leader.id).toBe('a');
 });
+
+it("does not tell a clone's operator to stop the original's non-voter", () => {
+  const d = { id: 'd', address: 'd:1', suffrage: ServerSuffrage.Nonvoter };
+  const view = viewWith({ a: { unfound: ['d'] } }, [...MEMBERS, d]);
+  expect(adviceAfter(planChange(view, { action: 'remove', id: 'd' }))).toEqual([
+    expect.stringMatching(/^unless d belongs to a cluster/),
+  ]);
+});

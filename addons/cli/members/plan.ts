@@ -152,6 +152,9 @@ export function adviceAfter({ action, id, view, after }: Plan): string[] {
   if (leader.isReplica) {
     return [`unless you want ${id} back, keep it stopped: a restarted replica tries to rejoin`];
   }
+  if (leader.unfound.includes(id)) {
+    return [`unless ${id} belongs to a cluster that this one was copied from, keep it stopped`];
+  }
   const voters = after.filter(isVoter);
   const next = voters.find((one) => running.has(one.id));
   const needsVoter = voters.length === 2 && next !== undefined;
