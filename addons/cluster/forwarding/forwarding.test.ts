@@ -180,9 +180,11 @@ it('does not take a leader that shuts down for a Go server', async () => {
 
 it('never resends a command whose response was lost', async () => {
   const sim = new SimulatedCluster();
-  const { a, b } = await sim.three();
+  const { a, b, c } = await sim.three();
   const { result } = await sim.begin(b, () => results([b.apply('x')]));
   await sim.until(() => a.raft.lastIndex() > a.raft.commitIndex());
+  // The leader must die before it hears that a follower has the command.
+  for (const { address } of [b, c]) sim.world.network.stall(address, a.address, 10_000);
   await sim.until(() => b.raft.lastIndex() === a.raft.lastIndex());
   a.host.crash('kill');
   expect(await sim.settle(result)).toEqual(['unknown ERR_OUTCOME_UNKNOWN']);
