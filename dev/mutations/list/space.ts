@@ -34,7 +34,7 @@ export const spaceMutants: readonly Mutant[] = [
     title: 'a command is appended although its caller gets ERR_NO_SPACE',
     file: 'raft/runtime/main-loop/main-loop.ts',
     find: 'this.#proposals.dequeue()?.reject(verdict);',
-    replace: 'next.reject(verdict); return true;',
+    replace: 'Promise.resolve().then(() => next.reject(verdict)); return true;',
     search: 'smallDisks',
     test: 'raft/test/space/full-disk.slow.test.ts',
   },
