@@ -61,7 +61,7 @@ it.each([
 const unused = { open: () => expect.fail(), reopen: () => expect.fail(), close() {} };
 
 it.each([
-  ['transport', transportConformance(unused), 16],
+  ['transport', transportConformance(unused), 17],
   ['log store', logStoreConformance(unused), 1],
   ['stable store', stableStoreConformance(unused), 1],
   ['snapshot store', snapshotStoreConformance(unused), 1],

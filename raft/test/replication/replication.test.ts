@@ -192,7 +192,7 @@ describe('an RPC response', () => {
     const heartbeat = new AppendEntriesRequest({ rpcHeader, term: 5 });
     step(node, { kind: 'appendEntries', request: heartbeat, requestID: 6 });
     const { reply } = singleEffect(step(node, input), 'reply');
-    expect(reply.rpcHeader).toEqual(header);
+    expect(reply.rpcHeader).toEqual({ ...header, needsClusterID: true });
   });
 });
 
