@@ -48,6 +48,11 @@ describe('measureDisk', () => {
     expect(await measureDisk(tmpdir())).toMatchObject({ totalBytes: 9000, freeBytes: 2000 });
   });
 
+  it('counts blocks in bsize where there is no frsize, as on Bun', async () => {
+    onNewDisk(async () => ({ bsize: 1000, frsize: undefined as never, blocks: 9, bavail: 2 }));
+    expect(await measureDisk(tmpdir())).toMatchObject({ totalBytes: 9000, freeBytes: 2000 });
+  });
+
   it('believes that a disk has filled', async () => {
     const counts = [1, 0];
     onNewDisk(async () => ({ bavail: counts.shift() ?? 0 }));

@@ -26,14 +26,21 @@ async function isReallyFull(directory: string): Promise<boolean> {
   }
 }
 
+/** Returns the size of a file system and its free space, as it reports them. */
+export async function reportedSpace(path: string): Promise<Omit<DiskSpace, 'device'>> {
+  // Bun has no `frsize`.
+  const { blocks, bavail, bsize, frsize = bsize } = await statfs(path);
+  return { totalBytes: blocks * frsize, freeBytes: bavail * frsize };
+}
+
 async function readDisk(path: string): Promise<DiskSpace | null> {
   const { dev: device } = await stat(path);
-  const { blocks, bavail, frsize } = await statfs(path);
-  if (!(blocks * frsize > 0)) return null;
-  if (bavail > 0) reportsFreeSpace.set(device, true);
+  const space = await reportedSpace(path);
+  if (!(space.totalBytes > 0)) return null;
+  if (space.freeBytes > 0) reportsFreeSpace.set(device, true);
   else if (!reportsFreeSpace.has(device)) reportsFreeSpace.set(device, await isReallyFull(path));
   if (!reportsFreeSpace.get(device)) return null;
-  return { device, totalBytes: blocks * frsize, freeBytes: bavail * frsize };
+  return { device, ...space };
 }
 
 /** Measures the file system of a directory. Resolves with `null` if that fails, hangs or is false. */
