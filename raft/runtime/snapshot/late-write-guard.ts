@@ -1,4 +1,4 @@
-import { sleep } from '../../../internal/time/wait.ts';
+import { sleep, unstoppableTimers } from '../../../internal/time/wait.ts';
 import { LATE_CALL_GRACE_MS } from '../../late-calls.ts';
 import type { NodeContext } from '../shared/context.ts';
 
@@ -35,9 +35,13 @@ export class LateWriteGuard {
     const isFirst = this.#graceEndMs === null;
     const shareMs = Math.ceil(HOLD_SHARE * dependencies.config.snapshotInterval);
     const nowMs = clock.monotonicMs();
-    const endMs = this.#graceEndMs ?? nowMs + Math.min(LATE_CALL_GRACE_MS, shareMs);
+    let endMs = this.#graceEndMs ?? nowMs + Math.min(LATE_CALL_GRACE_MS, shareMs);
     const isExempt = isFirst && isRequested && !(await this.#replacesPrevious());
-    if (endMs > nowMs && !isExempt) await sleep(clock, endMs - nowMs, signal);
+    if (endMs > nowMs && !isExempt) {
+      // A test that awaits its own request does not advance its clock meanwhile.
+      await sleep(isRequested ? unstoppableTimers(clock) : clock, endMs - nowMs, signal);
+      endMs = nowMs;
+    }
     return () => {
       this.#graceEndMs = endMs;
       return isFirst;
