@@ -117,9 +117,11 @@ async function checkReplica(data: string): Promise<void> {
 
 const folder = await mkdtemp(join(tmpdir(), 'quorate-smoke-'));
 try {
-  const first = await withSnapshotWorker<Counter>(COUNTER_MODULE);
+  // Verification would encode on the main thread.
+  const options = { verify: false };
+  const first = await withSnapshotWorker<Counter>(COUNTER_MODULE, undefined, options);
   assert.deepEqual(await runNode(folder, COMMANDS, first, () => first.counts()), [COMMANDS, 0]);
-  const second = await withSnapshotWorker<Counter>(COUNTER_MODULE);
+  const second = await withSnapshotWorker<Counter>(COUNTER_MODULE, undefined, options);
   assert.deepEqual(await runNode(folder, 0, second, () => second.counts()), [COMMANDS, 1]);
   const third = await newWorkerFSM<Counter>(COUNTER_MODULE);
   assert.deepEqual(await runNode(folder, 0, third, () => third.call('counts')), [COMMANDS, 1]);

@@ -64,7 +64,12 @@ function exampleFiles(
   read: (name: string) => string,
   language: Setup['language'],
 ): Record<string, string> {
-  const main = read('main.js');
+  // Verification would encode on the main thread, which the next change forbids.
+  const main = replaceRequired(
+    read('main.js'),
+    'gzipLevel: 1 }',
+    'gzipLevel: 1 }, { verify: false }',
+  );
   const inventory = replaceRequired(
     read('inventory.js'),
     'snapshot() {',
