@@ -14,7 +14,7 @@ const EXEMPT = {
     WorkerSnapshotSink ReadableSnapshotSink MessageLink LoopbackTransport`,
   'returned by a function that has an example': `TypedFSM TypedRaft Mux TLSStreamLayer
     MessageStreamLayer CowMap CowMapSnapshot LMDBStore WALStore IndexedDBStore Gossip GossipKeys
-    Replica ReplicatedMap SimulatedCluster ClusterMember`,
+    Replica ReplicatedMap SimulatedCluster ClusterMember CallFuture`,
 };
 const exempt = Object.values(EXEMPT).flatMap((names) => names.split(/\s+/));
 
@@ -30,13 +30,13 @@ beforeAll(async () => {
 });
 
 function needsExample(name: string, symbol: DeclarationReflection): boolean {
-  if (symbol.kindOf(ReflectionKind.Method)) return /^(Raft|Replica)\./.test(name);
+  if (symbol.kindOf(ReflectionKind.Method)) return /^(Raft|Replica|ClusterMember)\./.test(name);
   if (symbol.kindOf(ReflectionKind.Function)) return true;
   const methods = symbol.getChildrenByKind(ReflectionKind.Method);
   return symbol.kindOf(ReflectionKind.Interface) && methods.length > 0;
 }
 
-it('has an example for every function, Raft or Replica method, and interface with methods', () => {
+it('has an example for every function, method of a node, and interface with methods', () => {
   const without = [...symbols]
     .filter(([name, symbol]) => needsExample(name, symbol))
     .filter(([, symbol]) => commentOf(symbol)?.getTag('@example') === undefined)
