@@ -1,22 +1,22 @@
 import { expect, it } from 'vitest';
-import { voters } from '../../../dev/fixtures/core.ts';
+import { addressOf, voters } from '../../../dev/fixtures/core.ts';
 import { until } from '../../../dev/fixtures/real-world.ts';
 import { ManualClock } from '../../../dev/fixtures/transport/manual-clock.ts';
-import { defaultConfig, newRaft, RaftState, silentLogger } from '../../../index.ts';
+import { defaultConfig, type FSM, newRaft, RaftState, silentLogger } from '../../../index.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
 
 it('takes requested snapshots with an open sink although the clock does not advance', async () => {
   const clock = new ManualClock();
-  const fsm = {
+  const fsm: FSM = {
     apply: () => null,
     snapshot: () => ({ persist: (sink) => sink.write(Uint8Array.of(1)), release() {} }),
     restore() {},
   };
   const config = { ...defaultConfig(), localID: 'a', logger: silentLogger, clock };
   const configuration = voters('a');
-  const [, transport] = newInmemTransport(configuration.servers[0].address);
+  const [, transport] = newInmemTransport(addressOf('a'));
   const [store, snaps] = [newInmemStore(), newInmemSnapshotStore()];
   await using raft = await newRaft(config, fsm, store, store, snaps, transport);
   await raft.bootstrapCluster(configuration);
@@ -28,5 +28,5 @@ it('takes requested snapshots with an open sink although the clock does not adva
     await raft.apply(Uint8Array.of(round));
     await raft.snapshot();
   }
-  expect((await snaps.list())[0].index).toBe(raft.lastIndex());
+  expect((await snaps.list())[0]?.index).toBe(raft.lastIndex());
 });
