@@ -2,7 +2,7 @@
  * Smoke test. Restarts a node on a durable store and checks that all acknowledged commands survive,
  * half of them in a snapshot built by a worker thread, and restarts it again with the whole FSM in a
  * thread. Then starts replicas to exercise the lazily loaded modules.
- * Run `node smoke.js` wherever the package is installed, under any Node version.
+ * Run `node smoke.ts` wherever the package is installed.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -7,7 +7,7 @@ const TEST_MS = 20 * 60_000;
 afterEach(killChildren);
 
 it('keeps the log within small ext4 file systems', { timeout: TEST_MS }, async ({ skip }) => {
-  const program = 'dist/dev/processes/faults/small-disk-soak.js';
+  const program = 'dev/processes/faults/small-disk-soak.ts';
   const { code, out } = await runProgram(program, ['--minutes', '2', '--seed', String(SEED)]);
   if (/Command failed: mount|mkfs.ext4 ENOENT/.test(out)) skip('cannot mount an ext4 image');
   expect(out).toMatch(/^ok: /m);

@@ -3,6 +3,7 @@
  * the counterpart of `dev/interop/go/peer`, which does the same with hashicorp/raft.
  * With `--replica` it runs a replica instead. It is the only server program of the harness.
  */
+import { flushCompileCache } from 'node:module';
 import process from 'node:process';
 import { asError, codeOf } from '../../../raft/errors.ts';
 import { prepareHeap } from './bench.ts';
@@ -66,6 +67,8 @@ try {
   process.once('SIGTERM', () => {
     void node.close().finally(() => process.exit(0));
   });
+  // Node.js would write the cache on exit, but most test servers are killed.
+  flushCompileCache();
   print({ event: 'ready', id: options.id, address: node.address });
   await serve(node);
   process.exit(0);
