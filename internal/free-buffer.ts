@@ -4,7 +4,7 @@
 
 import { invalidArgument } from './checks.ts';
 import { isNodeJS } from './is-node-js.ts';
-import { hasMethod } from './type-guards.ts';
+import { isArrayBuffer } from './type-guards.ts';
 
 /** The size of a TLS record. A smaller buffer is cheaper to leave to the collector. */
 export const MIN_FREED_BYTES = 16 * 1024;
@@ -19,7 +19,7 @@ const NO_BYTES = new Uint8Array(0);
 export function freeBuffer(bytes: Uint8Array): void {
   if (bytes.length < MIN_FREED_BYTES || !isNodeJS()) return;
   const { buffer } = bytes;
-  if (bytes.length === buffer.byteLength && hasMethod(buffer, 'transfer')) buffer.transfer(0);
+  if (bytes.length === buffer.byteLength && isArrayBuffer(buffer)) buffer.transfer(0);
 }
 
 /**
