@@ -1,19 +1,10 @@
-/** Encodes bytes as standard base64 with padding. */
-export function bytesToBase64(bytes: Uint8Array): string {
-  let binary = '';
-  for (const byte of bytes) binary += String.fromCharCode(byte);
-  return btoa(binary);
-}
-
 /** Decodes base64. Returns `undefined` if the text is invalid. */
 export function base64ToBytes(text: string): Uint8Array | undefined {
-  let binary: string;
   try {
-    binary = atob(text);
+    // Not `fromBase64`: stores open before the version check, and an old Node.js would then report
+    // every snapshot as corrupt.
+    return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
   } catch {
     return undefined;
   }
-  const bytes = new Uint8Array(binary.length);
-  for (let i = 0; i < bytes.length; i += 1) bytes[i] = binary.charCodeAt(i);
-  return bytes;
 }

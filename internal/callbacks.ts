@@ -1,8 +1,9 @@
 // TypeScript accepts an async function wherever `void` or `unknown` is expected, so any user
 // callback may return a promise. A caller that does not await the result passes it to `requireSync`
 // or `catchRejection`. docs/reference/callbacks.md lists the rule for each callback.
+
 import { invalidArgument } from './checks.ts';
-import { isPromiseLike } from './deferred.ts';
+import { isPromiseLike } from './type-guards.ts';
 
 /**
  * Handles the rejection of a callback that is not awaited. Does nothing unless `result` is a promise.

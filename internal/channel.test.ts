@@ -18,9 +18,7 @@ async function isSettled(promise: Promise<unknown>): Promise<boolean> {
 }
 
 async function drained<T>(channel: Channel<T>): Promise<T[]> {
-  const values: T[] = [];
-  for await (const value of channel) values.push(value);
-  return values;
+  return Array.fromAsync(channel);
 }
 
 describe('buffered Channel', () => {

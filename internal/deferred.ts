@@ -9,13 +9,3 @@ export interface Deferred<T> {
 export function newDeferred<T>(): Deferred<T> {
   return Promise.withResolvers<T>();
 }
-
-/** True when `value` is a promise. Synchronous results need not wait for a microtask. */
-export function isPromiseLike<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
-  return (
-    typeof value === 'object' &&
-    value !== null &&
-    'then' in value &&
-    typeof value.then === 'function'
-  );
-}

@@ -26,3 +26,18 @@ describe.each([
     expect(all.filter((code) => guard(make(code)))).toEqual(own);
   });
 });
+
+describe('isPromiseLike', () => {
+  it.each([
+    ['a promise', Promise.resolve(1), true],
+    // biome-ignore lint/suspicious/noThenProperty: this is what is tested
+    ['a thenable', { then: () => {} }, true],
+    // biome-ignore lint/suspicious/noThenProperty: this is what is tested
+    ['an object whose then is not a function', { then: 1 }, false],
+    ['null', null, false],
+    ['a number', 7, false],
+    ['undefined', undefined, false],
+  ])('classifies %s: %s', (_what, value, expected) => {
+    expect(shapes.isPromiseLike(value)).toBe(expected);
+  });
+});

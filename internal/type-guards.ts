@@ -11,6 +11,16 @@ export function hasMethod<Name extends string>(
   return typeof Object(value)[name] === 'function';
 }
 
+/** True when `value` is a promise. Synchronous results need not wait for a microtask. */
+export function isPromiseLike<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    'then' in value &&
+    typeof value.then === 'function'
+  );
+}
+
 /** True for a built-in object from another realm. Skips `toString` for same-realm objects. */
 function isForeign(value: unknown, className: string): boolean {
   if (typeof value !== 'object' || value === null || value instanceof Object) return false;

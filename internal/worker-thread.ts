@@ -3,7 +3,6 @@ import process from 'node:process';
 import type { Transferable } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { asError } from './checks.ts';
-import { newDeferred } from './deferred.ts';
 
 /**
  * Keeps a thread that runs out of memory from aborting the whole process. Node gives such a thread
@@ -42,7 +41,7 @@ export class WorkerThread<Tasks extends TaskFunctions<Tasks>> {
   readonly #pool: Piscina;
   #failure: Error | null = null;
   #terminated: Promise<void> | null = null;
-  readonly #stopped = newDeferred<Error>();
+  readonly #stopped = Promise.withResolvers<Error>();
   /** Resolves with {@link WorkerThread.failure} once the thread has stopped. Never rejects. */
   readonly stopped = this.#stopped.promise;
 

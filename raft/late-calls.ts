@@ -1,4 +1,3 @@
-import { newDeferred } from '../internal/deferred.ts';
 import type { Clock } from '../internal/time/clock.ts';
 import { nextTurn } from '../internal/time/next-turn.ts';
 import { sleep, unstoppableTimers } from '../internal/time/wait.ts';
@@ -14,7 +13,7 @@ export const LATE_CALL_GRACE_MS = 1000;
  */
 export class LateCalls {
   readonly #clock: Clock;
-  readonly #read = newDeferred<Error>();
+  readonly #read = Promise.withResolvers<Error>();
   /** Resolves with the error of the first late read, after which the FSM must not be used. */
   readonly lateRead = this.#read.promise;
   /** True once a `persist` has returned without closing its sink, so it may still write. */

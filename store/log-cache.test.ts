@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { ZERO_TIME } from '../internal/time/timestamp.ts';
 import { ErrLogNotFound } from '../raft/errors.ts';
@@ -44,10 +43,10 @@ function plain(store: LogStore): LogStore {
 }
 
 /** Wraps a store so that each write blocks until the test resolves its gate. */
-function gated(store: LogStore): { store: LogStore; gates: Deferred<void>[] } {
-  const gates: Deferred<void>[] = [];
+function gated(store: LogStore): { store: LogStore; gates: PromiseWithResolvers<void>[] } {
+  const gates: PromiseWithResolvers<void>[] = [];
   const after = async (write: () => unknown) => {
-    const gate = newDeferred<void>();
+    const gate = Promise.withResolvers<void>();
     gates.push(gate);
     await gate.promise;
     await write();

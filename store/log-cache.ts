@@ -1,6 +1,6 @@
 import { invalidArgument } from '../internal/checks.ts';
-import { isPromiseLike } from '../internal/deferred.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { isPromiseLike } from '../internal/type-guards.ts';
 import { checkComponents } from '../raft/arguments.ts';
 import { asError } from '../raft/errors.ts';
 import {

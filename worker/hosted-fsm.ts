@@ -1,7 +1,6 @@
-import { isPromiseLike } from '../internal/deferred.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import type { Clock } from '../internal/time/clock.ts';
-import { hasMethod } from '../internal/type-guards.ts';
+import { hasMethod, isPromiseLike } from '../internal/type-guards.ts';
 import { BatchApplyError } from '../raft/apply-failure.ts';
 import { decodeConfiguration } from '../raft/configuration-codec.ts';
 import { asError, wrapError } from '../raft/errors.ts';

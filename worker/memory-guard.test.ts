@@ -3,7 +3,6 @@ import { posix } from 'node:path';
 import process from 'node:process';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { VirtualTime } from '../dev/fixtures/runtime.ts';
-import { newDeferred } from '../internal/deferred.ts';
 import { readLimitBytes, watchMemory } from './memory-guard.ts';
 
 const LIMIT_BYTES = 600 * 2 ** 20;
@@ -12,7 +11,7 @@ const LIMIT_BYTES = 600 * 2 ** 20;
 function startBuild(share: number) {
   const time = new VirtualTime();
   const memory = { share };
-  const build = newDeferred<void>();
+  const build = Promise.withResolvers<void>();
   const terminate = vi.fn(build.reject);
   const read = () => memory.share * LIMIT_BYTES;
   const outcome = watchMemory(build.promise, terminate, time.clock, read, LIMIT_BYTES).catch(

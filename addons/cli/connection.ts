@@ -73,11 +73,9 @@ const pemFiles = new WeakMap<ConnectionFlags, Map<string, Promise<Buffer>>>();
 
 /** Reads each file only once per invocation, because it may be a pipe. */
 function readPEM(flags: ConnectionFlags, path: string): Promise<Buffer> {
-  const files = pemFiles.get(flags) ?? new Map<string, Promise<Buffer>>();
+  const files = pemFiles.getOrInsertComputed(flags, () => new Map());
   const read = () => (isStream(path) ? buffer(readStream(path)) : readFile(path));
-  const bytes = files.get(path) ?? read();
-  pemFiles.set(flags, files.set(path, bytes));
-  return bytes;
+  return files.getOrInsertComputed(path, read);
 }
 
 /** Omits `path` from errors, because it may be the key itself. */

@@ -1,5 +1,3 @@
-import { type Deferred, newDeferred } from '../../internal/deferred.ts';
-
 /** Options for {@link SharedReads}. */
 interface SharedReadsOptions {
   /** Asks the leader for a read index. Must not throw synchronously. */
@@ -16,7 +14,7 @@ interface SharedReadsOptions {
  */
 export class SharedReads {
   readonly #options: SharedReadsOptions;
-  #next: Deferred<number> | null = null;
+  #next: PromiseWithResolvers<number> | null = null;
   /** True while the next request waits for an earlier one to finish. */
   #isBlocked = false;
   #inFlight = 0;
@@ -28,7 +26,7 @@ export class SharedReads {
   /** Returns the index for a linearizable read. */
   readIndex(): Promise<number> {
     if (this.#next === null) {
-      this.#next = newDeferred();
+      this.#next = Promise.withResolvers();
       this.#options.defer(() => this.#send());
     }
     return this.#next.promise;

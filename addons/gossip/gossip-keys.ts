@@ -1,4 +1,3 @@
-import { bytesToBase64 } from '../../internal/base64.ts';
 import { bytesEqual, copyBytes } from '../../internal/bytes.ts';
 import { throwInvalidSecret } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
@@ -95,7 +94,7 @@ export function performKeyAction(
   const { length } = ring.keys;
   if (action === 'list') {
     const truncationNotice = `truncated key list response, showing first ${MAX_SERF_KEYS} of ${length} keys`;
-    const keys = ring.keys.slice(0, MAX_SERF_KEYS).map(bytesToBase64);
+    const keys = ring.keys.slice(0, MAX_SERF_KEYS).map((key) => key.toBase64());
     return { isDone: true, message: length > MAX_SERF_KEYS ? truncationNotice : '', keys };
   }
   if (action === 'add' && length >= MAX_SERF_KEYS) {

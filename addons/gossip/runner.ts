@@ -35,8 +35,7 @@ export class GossipRunner {
   /** Returns when a member was last heard from, or null if never. */
   lastContactOf(member: Member): Date | null {
     if (member.lastContactMs === null) return null;
-    const contactTime = this.#contactTimes.get(member) ?? new WallTimeCache();
-    this.#contactTimes.set(member, contactTime);
+    const contactTime = this.#contactTimes.getOrInsertComputed(member, () => new WallTimeCache());
     return contactTime.dateOf(member.lastContactMs, this.#clock);
   }
 

@@ -5,7 +5,6 @@ import {
   SimulatedReplicas,
 } from '../../dev/sim/replica/simulated-replicas.ts';
 import { msgpackCodec } from '../../internal/codec/msgpack-codec.ts';
-import { newDeferred } from '../../internal/deferred.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { barrierMarker, Comparisons } from '../admin/compare/comparisons.ts';
 import { type Entry, encodeEntry } from './commands/entry.ts';
@@ -88,7 +87,7 @@ async function startCluster(onDisk = 'abc') {
       databaseOf(member).hook = (...now) => {
         if (isReached || now.join() !== `${step},${moment}`) return undefined;
         isReached = true;
-        return newDeferred<void>().promise;
+        return Promise.withResolvers<void>().promise;
       };
       return () => isReached;
     },
@@ -219,7 +218,7 @@ describe('a replica with a database', () => {
     await apply('holds up the replay', 'slow');
     await append({ kind: 'command', ...command });
     await replicas.run(100);
-    const opened = newDeferred<void>();
+    const opened = Promise.withResolvers<void>();
     gate.opened = opened.promise;
     for (const one of [a, b]) more.cut(one, Infinity);
     replicas.start();

@@ -36,9 +36,7 @@ async function buildBundle(source: string): Promise<string> {
 
 /** Bundles a TypeScript file into one browser module. Cached per process. */
 export function bundle(source: string): Promise<string> {
-  const known = bundles.get(source) ?? buildBundle(source);
-  bundles.set(source, known);
-  return known;
+  return bundles.getOrInsertComputed(source, buildBundle);
 }
 
 async function contentOf(path: string): Promise<string | Uint8Array> {

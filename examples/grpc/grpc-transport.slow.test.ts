@@ -125,8 +125,7 @@ async function startNode(id: string) {
       return { persist: (sink) => sink.write(bytes).then(() => sink.close()), release() {} };
     },
     async restore(reader) {
-      const chunks: Uint8Array[] = [];
-      for await (const chunk of reader) chunks.push(chunk);
+      const chunks = await Array.fromAsync(reader);
       state.words = new Set(Buffer.concat(chunks).toString().split(','));
       state.restores += 1;
     },

@@ -190,16 +190,16 @@ export class GrpcTransport implements Transport, WithPreVote, WithClose {
 
   #client(target: string): grpc.Client {
     if (this.#requests.closed) throw ErrTransportShutdown;
-    const client =
-      this.#clients.get(target) ??
-      new grpc.Client(target, this.#credentials, {
-        ...CLIENT_OPTIONS,
-        // Without pings, gRPC keeps using a silent connection until TCP gives up.
-        'grpc.keepalive_time_ms': this.#timeoutMs,
-        'grpc.keepalive_timeout_ms': 3 * this.#timeoutMs,
-      });
-    this.#clients.set(target, client);
-    return client;
+    return this.#clients.getOrInsertComputed(
+      target,
+      () =>
+        new grpc.Client(target, this.#credentials, {
+          ...CLIENT_OPTIONS,
+          // Without pings, gRPC keeps using a silent connection until TCP gives up.
+          'grpc.keepalive_time_ms': this.#timeoutMs,
+          'grpc.keepalive_timeout_ms': 3 * this.#timeoutMs,
+        }),
+    );
   }
 
   /** Allows more time for more data, which could otherwise never cross a slow link. */

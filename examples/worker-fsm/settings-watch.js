@@ -30,10 +30,7 @@ export async function openSettings() {
     for (;;) {
       signal.throwIfAborted();
       // Subscribe before reading. Otherwise, a change during the read would be missed.
-      let wake;
-      const woken = new Promise((resolve) => {
-        wake = resolve;
-      });
+      const { promise: woken, resolve: wake } = Promise.withResolvers();
       waiters.add(wake);
       signal.addEventListener('abort', wake);
       try {

@@ -1,13 +1,12 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { type Deferred, newDeferred } from '../deferred.ts';
 import { BulkFile } from './bulk-file.ts';
 import type { WritableFile } from './file-system.ts';
 
 /** A file whose syncs finish only when the test says so. */
 class ManualFile implements WritableFile {
   readonly bytes: number[] = [];
-  readonly syncs: Deferred<void>[] = [];
+  readonly syncs: PromiseWithResolvers<void>[] = [];
   isClosed = false;
 
   async write(bytes: Uint8Array): Promise<void> {
@@ -15,7 +14,7 @@ class ManualFile implements WritableFile {
   }
 
   sync(): Promise<void> {
-    const sync = newDeferred<void>();
+    const sync = Promise.withResolvers<void>();
     this.syncs.push(sync);
     return sync.promise;
   }

@@ -1,5 +1,4 @@
 import { loadPino, type Pino, type PinoLogger, type PinoOptions } from '#pino';
-import { bytesToBase64 } from '../base64.ts';
 import { type Clock, systemClock } from '../time/clock.ts';
 import { isBytes, isError, isPlainObject } from '../type-guards.ts';
 import { formatHclogJSON, formatHclogLine, type LogRecord, writesAsHclog } from './hclog.ts';
@@ -64,7 +63,7 @@ const pinoSerializers = Symbol.for('pino.serializers');
 /** Replaces a value that JSON would lose or distort with one that hclog prints the same way. */
 function toSerializable(value: unknown, isJSON: boolean): unknown {
   if (isError(value)) return { [ERROR_KEY]: true, message: value.message };
-  if (isBytes(value)) return isJSON ? bytesToBase64(value) : Array.from(value);
+  if (isBytes(value)) return isJSON ? value.toBase64() : Array.from(value);
   if (typeof value === 'bigint') return String(value);
   if (isJSON) return value;
   return typeof value === 'number' && !Number.isFinite(value) ? String(value) : (value ?? null);

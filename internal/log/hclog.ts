@@ -1,4 +1,3 @@
-import { bytesToBase64 } from '../base64.ts';
 import { isBytes, isDate, isError } from '../type-guards.ts';
 
 /** One log line before it is formatted. */
@@ -114,7 +113,7 @@ export function formatHclogLine({ time, level, name, message, fields }: LogRecor
 
 function toJSONValue(value: unknown): unknown {
   if (isError(value)) return value.message;
-  if (isBytes(value)) return bytesToBase64(value);
+  if (isBytes(value)) return value.toBase64();
   if (typeof value === 'bigint') return value.toString();
   if (typeof value === 'object' && value !== null) return safeJSONObject(value);
   return value;

@@ -16,9 +16,7 @@ const adapters = new WeakMap<DurableFSM, FSM>();
 /** Wraps a durable FSM in an `FSM` adapter; returns any other FSM unchanged. */
 export function runnableFSM(fsm: FSM | DurableFSM): FSM {
   if (!isDurableStorage(fsm)) return fsm;
-  const adapter = adapters.get(fsm) ?? newDatabaseFSM(fsm);
-  adapters.set(fsm, adapter);
-  return adapter;
+  return adapters.getOrInsertComputed(fsm, () => newDatabaseFSM(fsm));
 }
 
 /** Creates an FSM whose entire state is one database. */

@@ -1,8 +1,7 @@
 import { catchRejection } from '../../internal/callbacks.ts';
 import { describe } from '../../internal/checks.ts';
-import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { hasMethod } from '../../internal/type-guards.ts';
+import { hasMethod, isPromiseLike } from '../../internal/type-guards.ts';
 import type { Configuration } from '../configuration.ts';
 import { type Log, LogType, type MaybePromise } from './log.ts';
 import type { RestoreReader, SnapshotSink } from './snapshot.ts';

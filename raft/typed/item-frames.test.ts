@@ -26,8 +26,7 @@ it('round-trips items near the buffer size through a slow sink', async () => {
     async function* stored() {
       yield* chunks;
     }
-    const read: unknown[] = [];
-    for await (const item of readItems(stored(), text)) read.push(item);
+    const read = await Array.fromAsync(readItems(stored(), text));
     expect(read.map((item, at) => item === items[at])).toEqual(items.map(() => true));
   }
 });

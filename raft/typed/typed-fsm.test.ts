@@ -45,8 +45,7 @@ async function snapshotOf(fsm: FSM): Promise<Uint8Array> {
   await snapshot.persist(sink);
   snapshot.release();
   await sink.close();
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of store.open(sink.id()).reader) chunks.push(chunk);
+  const chunks = await Array.fromAsync(store.open(sink.id()).reader);
   return concatBytes(chunks);
 }
 

@@ -292,8 +292,7 @@ it('lets the caller reuse a chunk as soon as write() resolves', async () => {
   }
   await sink.close();
   const { reader } = await store.open(sink.id());
-  const read: Uint8Array[] = [];
-  for await (const chunk of reader) read.push(chunk);
+  const read = await Array.fromAsync(reader);
   expect(Buffer.concat(read).equals(bytes)).toBe(true);
 });
 

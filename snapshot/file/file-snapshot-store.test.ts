@@ -45,8 +45,7 @@ async function takeSnapshot(store: FileSnapshotStore, index: number, term = 3, t
 }
 
 async function textOf(store: FileSnapshotStore, id: string): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of (await store.open(id)).reader) chunks.push(chunk);
+  const chunks = await Array.fromAsync((await store.open(id)).reader);
   return utf8ToString(concatBytes(chunks));
 }
 

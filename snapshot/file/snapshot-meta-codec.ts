@@ -1,4 +1,4 @@
-import { base64ToBytes, bytesToBase64 } from '../../internal/base64.ts';
+import { base64ToBytes } from '../../internal/base64.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { throwInvalid, unknownVersion } from '../../internal/checks.ts';
 import { crc32 } from '../../internal/checksum/crc32.ts';
@@ -56,11 +56,11 @@ export function encodeSnapshotMeta({ meta, crc }: StoredSnapshotMeta): string {
     ID: meta.id,
     Index: meta.index,
     Term: meta.term,
-    Peers: meta.peers === null ? null : bytesToBase64(meta.peers),
+    Peers: meta.peers === null ? null : meta.peers.toBase64(),
     Configuration: { Servers: servers.length === 0 ? null : servers },
     ConfigurationIndex: meta.configurationIndex,
     Size: meta.size,
-    CRC: crc === null ? null : bytesToBase64(crc),
+    CRC: crc === null ? null : crc.toBase64(),
     ClusterID: meta.clusterID,
   });
   const escaped = text.replace(escapedByGo, escapeAsGo);

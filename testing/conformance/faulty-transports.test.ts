@@ -303,10 +303,7 @@ const faults: Record<string, Fault> = {
   'allows responding to InstallSnapshot before its data is read': (caller) => ({
     caller: {
       async installSnapshot(id, target, args, data) {
-        let readToEnd = (): void => {};
-        const end = new Promise<void>((resolve) => {
-          readToEnd = resolve;
-        });
+        const { promise: end, resolve: readToEnd } = Promise.withResolvers<void>();
         async function* watched(): AsyncGenerator<Uint8Array> {
           yield* data;
           readToEnd();

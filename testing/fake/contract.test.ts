@@ -1,7 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Future, type RaftNode, RaftState, silentLogger } from '../../index.ts';
-import { newDeferred } from '../../internal/deferred.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { FakeRaft, inmemConfig, MockFSM, makeClusterCustom, newVirtualClock } from '../index.ts';
 
@@ -106,7 +105,7 @@ describe.each(['Raft', 'FakeRaft'])('RaftNode contract: %s', (kind) => {
   });
 
   it('verifies and transfers leadership while the FSM is busy, and catches up afterward', async () => {
-    const gate = newDeferred<void>();
+    const gate = Promise.withResolvers<void>();
     const { raft, settle } = await start({ apply: () => gate.promise });
     const [term, index] = [raft.currentTerm(), raft.lastIndex()];
     const future = raft.apply(command);
@@ -222,7 +221,7 @@ describe.each(['Raft', 'FakeRaft'])('RaftNode contract: %s', (kind) => {
   });
 
   it('counts an entry as applied if the FSM finishes it during a shutdown', async () => {
-    const applying = newDeferred<void>();
+    const applying = Promise.withResolvers<void>();
     const { raft, settle } = await start({ apply: () => applying.promise });
     const future = raft.apply(command);
     await settle();

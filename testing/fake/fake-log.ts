@@ -1,7 +1,7 @@
-import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { captureAsyncContext } from '../../internal/time/async-context.ts';
 import { systemClock } from '../../internal/time/clock.ts';
+import { isPromiseLike } from '../../internal/type-guards.ts';
 import { assertIndex } from '../../internal/validators.ts';
 import { asError, ErrRaftShutdown } from '../../raft/errors.ts';
 import { type EntryFuture, SettableFuture } from '../../raft/future.ts';

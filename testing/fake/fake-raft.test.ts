@@ -10,7 +10,6 @@ import {
   RaftState,
 } from '../../index.ts';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { newDeferred } from '../../internal/deferred.ts';
 import type { Future } from '../../raft/future.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';
@@ -59,7 +58,7 @@ describe('FakeRaft', () => {
 
   it('passes commands to an async state machine one at a time', async () => {
     const seen: string[] = [];
-    const gates = [newDeferred<void>(), newDeferred<void>()];
+    const gates = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const fsm: FSM = {
       apply: async ({ index }) => {
         seen.push(`begin ${index}`);
@@ -108,7 +107,7 @@ describe('FakeRaft', () => {
   });
 
   it('fails in-flight commands on leadership loss or shutdown', async () => {
-    const gate = newDeferred<void>();
+    const gate = Promise.withResolvers<void>();
     const slow: FSM = {
       apply: () => gate.promise,
       snapshot: () => ({ persist: () => {}, release: () => {} }),
@@ -142,7 +141,7 @@ describe('FakeRaft', () => {
   });
 
   it('reaches the read index of a term that began while the state machine was busy', async () => {
-    const gate = newDeferred<void>();
+    const gate = Promise.withResolvers<void>();
     const raft = new FakeRaft(Object.assign(new MockFSM(), { apply: () => gate.promise }));
     raft.apply(utf8('x'));
     raft.loseLeadership();
@@ -174,7 +173,7 @@ describe('FakeRaft', () => {
   });
 
   it('copies commands and configs, so that later mutations have no effect', async () => {
-    const gate = newDeferred<void>();
+    const gate = Promise.withResolvers<void>();
     const seen: string[] = [];
     const fsm: FSM = {
       apply: async ({ data }) => {
@@ -306,8 +305,7 @@ describe('FakeRaft', () => {
     expect(await raft.snapshot().error()).toBeInstanceOf(errors.ErrRaftShutdown);
     raft.gainLeadership();
     expect(raft.state()).toBe(RaftState.Shutdown);
-    const notifications: boolean[] = [];
-    for await (const isLeader of raft.leaderCh()) notifications.push(isLeader);
+    const notifications = await Array.fromAsync(raft.leaderCh());
     expect(notifications).toEqual([false]);
   });
 });

@@ -65,8 +65,7 @@ export async function readChecked(fsm: FSM, { meta, reader }: OpenSnapshot): Pro
   if (meta.version > SnapshotVersionMax) {
     throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', `unsupported snapshot version ${meta.version}`);
   }
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of reader) chunks.push(copyBytes(chunk));
+  const chunks = await Array.fromAsync(reader, copyBytes);
   const sizeBytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   if (sizeBytes !== meta.size) throw sizeMismatchError(meta.size, sizeBytes);
   await checkRestore(fsm, { meta, reader: readCopies(chunks) }, systemClock);

@@ -276,10 +276,7 @@ describe('Cluster wait failures', () => {
   });
 
   it('rejects close() if a node does not shut down in time', async () => {
-    let release = (): void => {};
-    const stuck = new Promise<void>((resolve) => {
-      release = resolve;
-    });
+    const { promise: stuck, resolve: release } = Promise.withResolvers<void>();
     const makeFSMFunc = (): FSM => {
       const fsm = new MockFSM();
       return {

@@ -1,5 +1,5 @@
-import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isPromiseLike } from '../../internal/type-guards.ts';
 import { checkComponents } from '../../raft/arguments.ts';
 import type { Log, LogStore, MaybePromise, MonotonicLogStore } from '../../raft/ports/log.ts';
 

@@ -1,5 +1,4 @@
 import { utf8ToString } from '../../internal/bytes.ts';
-import { newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { randomInteger, systemRandom } from '../../internal/random.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -80,8 +79,8 @@ export class Link implements MessageLink {
   readonly #isShared: boolean;
   readonly #id = randomInteger(systemRandom, 1, 2 ** 32 - 1);
   readonly #peers = new Map<number, RemoteLayer>();
-  readonly #opened = newDeferred<ServerAddress>();
-  readonly #closed = newDeferred<Error>();
+  readonly #opened = Promise.withResolvers<ServerAddress>();
+  readonly #closed = Promise.withResolvers<Error>();
   readonly opened = this.#opened.promise;
   readonly closed = this.#closed.promise;
   readonly #pingTimer: DeadlineTimer;

@@ -1,4 +1,3 @@
-import { newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { runMicrotask } from '../../internal/time/microtask.ts';
@@ -36,8 +35,8 @@ export interface StreamCarrier {
  */
 export class MessageStream implements StreamConnection {
   readonly #carrier: StreamCarrier;
-  readonly #accepted = newDeferred<void>();
-  readonly #closed = newDeferred<void>();
+  readonly #accepted = Promise.withResolvers<void>();
+  readonly #closed = Promise.withResolvers<void>();
   /** Resolves when the peer accepts the stream; rejects if the stream fails first. */
   readonly accepted = this.#accepted.promise;
   readonly closed = this.#closed.promise;

@@ -1,6 +1,6 @@
-import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { setBounded } from '../../internal/set-bounded.ts';
+import { isPromiseLike } from '../../internal/type-guards.ts';
 import { MAX_SERVERS, type ServerAddress, type ServerID } from '../../raft/configuration.ts';
 import type { ServerAddressProvider } from '../../raft/ports/transport.ts';
 

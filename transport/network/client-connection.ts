@@ -1,4 +1,3 @@
-import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { assertNotFreed } from '../../internal/free-buffer.ts';
 import type { Decoder } from '../../internal/msgpack/decode.ts';
 import { isPrivateStream } from '../../internal/ownership.ts';
@@ -41,7 +40,7 @@ export class ClientConnection implements StreamHandler {
   /** The deadline of the oldest request. */
   readonly #deadline: DeadlineTimer;
   #failure: Error | null = null;
-  #drained: Deferred<void> | null = null;
+  #drained: PromiseWithResolvers<void> | null = null;
   #brokenListener: (error: Error) => void = () => {};
 
   constructor(target: ServerAddress, stream: StreamConnection, clock: Clock) {
@@ -90,7 +89,7 @@ export class ClientConnection implements StreamHandler {
       broken: (error) => done({ error }),
     });
     if (this.#pending.length === 1) this.#startDeadline(timeoutMs);
-    if (!writeAll(this.#stream, parts)) this.#drained ??= newDeferred();
+    if (!writeAll(this.#stream, parts)) this.#drained ??= Promise.withResolvers();
   }
 
   /** Frees chunks that only the requests sent so far refer to, unless user code can see them. */
@@ -125,7 +124,7 @@ export class ClientConnection implements StreamHandler {
         if (this.#failure !== null) throw this.#failure;
         const piece = chunk.subarray(offset, offset + PIECE_BYTES);
         if (ownsChunks ? writeOwned(this.#stream, piece) : this.#stream.write(piece)) continue;
-        this.#drained ??= newDeferred();
+        this.#drained ??= Promise.withResolvers();
         if (stallMs > 0) stall.set(stallMs);
         try {
           await this.writable();

@@ -2,7 +2,6 @@ import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
-import { newDeferred } from '../../internal/deferred.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../raft/ports/messages.ts';
 import type { RPC } from '../../raft/ports/transport.ts';
@@ -78,7 +77,7 @@ describe.each(['TCP', 'TLS'])('a snapshot compressed in transit over %s', (kind)
 
 it('responds to a snapshot sender that does not half-close, as Go senders do not', async () => {
   const [caller, server] = await pair('TCP');
-  const responded = newDeferred<void>();
+  const responded = Promise.withResolvers<void>();
   async function* heldOpen(): AsyncGenerator<Uint8Array> {
     yield* Readable.from(state()).pipe(createGzip());
     await responded.promise;

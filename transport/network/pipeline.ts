@@ -1,5 +1,4 @@
 import { Channel } from '../../internal/channel.ts';
-import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { recordMethods } from '../../internal/ownership.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
@@ -26,7 +25,7 @@ export interface PipelineLink {
 export class PendingAppend implements AppendFuture {
   readonly #args: AppendEntriesRequest;
   readonly #start: Date;
-  readonly #outcome = newDeferred<Error | null>();
+  readonly #outcome = Promise.withResolvers<Error | null>();
   isSettled = false;
   #response: AppendEntriesResponse | null = null;
 
@@ -88,7 +87,7 @@ export class BoundedPipeline implements AppendPipeline {
   /** Requests whose futures the consumer has not received, oldest first. */
   readonly #inFlight = new RingBuffer<PendingAppend>();
   /** Calls waiting for a free slot. */
-  readonly #blocked = new Set<Deferred<void>>();
+  readonly #blocked = new Set<PromiseWithResolvers<void>>();
   #isDelivering = false;
   #failure: Error | null = null;
 
@@ -152,7 +151,7 @@ export class BoundedPipeline implements AppendPipeline {
     const { maxInFlight, timeoutMs } = this.#options;
     if (this.#failure !== null) return Promise.reject(this.#failure);
     if (this.#inFlight.length < maxInFlight) return undefined;
-    const blocked = newDeferred<void>();
+    const blocked = Promise.withResolvers<void>();
     this.#blocked.add(blocked);
     if (timeoutMs === 0) return blocked.promise;
     const timer: TimerHandle = this.#clock.setTimer(timeoutMs, () => {

@@ -219,8 +219,7 @@ describe('ServerConnection snapshots', () => {
   const done = new InstallSnapshotResponse({ success: true });
 
   async function read(rpc: RPC): Promise<string> {
-    const parts: Uint8Array[] = [];
-    for await (const part of rpc.reader ?? expect.fail('no reader')) parts.push(part);
+    const parts = await Array.fromAsync(rpc.reader ?? expect.fail('no reader'));
     return Buffer.from(concatBytes(parts)).toString();
   }
 
@@ -266,8 +265,7 @@ describe('ServerConnection snapshots', () => {
     connection.received(snapshotOf(2500));
     for (const chunk of chunks) connection.received(chunk);
     const { reader } = takeRequest();
-    const read: Uint8Array[] = [];
-    for await (const chunk of reader ?? []) read.push(chunk);
+    const read = await Array.fromAsync(reader ?? []);
     expect(read.map(({ length }) => length)).toEqual([1000, 1000, 500]);
     expect(read.every(({ buffer }, at) => buffer === chunks[at]?.buffer)).toBe(true);
   });

@@ -1,11 +1,10 @@
-import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { isReader, type StreamConnection } from './stream-layer.ts';
 
 /** A queue of incoming connections waiting to be accepted. */
 export class AcceptQueue {
   readonly #ready: StreamConnection[] = [];
-  #waiting: Deferred<StreamConnection> | null = null;
+  #waiting: PromiseWithResolvers<StreamConnection> | null = null;
   #acceptsReaders = false;
   #isClosed = false;
 
@@ -34,7 +33,7 @@ export class AcceptQueue {
     }
     if (connection !== undefined) return Promise.resolve(connection);
     if (this.#isClosed) return Promise.reject(listenerClosed());
-    this.#waiting = newDeferred();
+    this.#waiting = Promise.withResolvers();
     return this.#waiting.promise;
   }
 

@@ -111,11 +111,10 @@ export class HandshakeScheduler {
    * quota would keep a cluster on one host, or behind one proxy, from starting.
    */
   add(handshake: Handshake): void {
-    const own = this.#sources.get(handshake.source) ?? {
+    const own = this.#sources.getOrInsertComputed(handshake.source, () => ({
       budget: new TimeBudget(SOURCE_MS_PER_SECOND),
       handshakes: new Map<Handshake, number | null>(),
-    };
-    this.#sources.set(handshake.source, own);
+    }));
     own.handshakes.set(handshake, null);
     this.#count += 1;
 

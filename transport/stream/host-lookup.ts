@@ -1,7 +1,6 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction, SocketAddress } from 'node:net';
 import { onAbort } from '../../internal/abort.ts';
-import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { setBounded } from '../../internal/set-bounded.ts';
 import { poolThreads } from '../../internal/thread-pool.ts';
@@ -26,7 +25,7 @@ type SystemLookup = (name: string) => Promise<LookupAddress[]>;
 /** One lookup, shared by all callers that want the same name. */
 interface SharedLookup {
   readonly name: string;
-  readonly result: Deferred<LookupAddress[]>;
+  readonly result: PromiseWithResolvers<LookupAddress[]>;
   /** A queued lookup is skipped if all of these signals have aborted before its turn. */
   readonly signals: Set<AbortSignal>;
   /** The system's error, if the lookup failed. The result may still be the cached addresses. */
@@ -142,7 +141,7 @@ export class HostLookup {
   async #find(name: string, { signal, isFresh }: ResolveOptions, refreshSignal: AbortSignal) {
     signal.throwIfAborted();
     const lookup = this.#request(name, this.#dials, signal);
-    const outcome = newDeferred<LookupAddress[]>();
+    const outcome = Promise.withResolvers<LookupAddress[]>();
     lookup.result.promise.then(outcome.resolve, outcome.reject);
     // The lookup continues after this timer fires, refreshing the cache for later callers.
     const cached = isFresh ? undefined : this.#cache.get(name);
@@ -162,7 +161,7 @@ export class HostLookup {
   /** Joins the lookup of `name`, or adds one to `queue`. A dial takes over a queued prefetch. */
   #request(name: string, queue: Set<SharedLookup>, signal: AbortSignal): SharedLookup {
     const shared = this.#lookups.get(name);
-    const lookup = shared ?? { name, result: newDeferred(), signals: new Set() };
+    const lookup = shared ?? { name, result: Promise.withResolvers(), signals: new Set() };
     if (shared === undefined || this.#prefetches.delete(shared)) queue.add(lookup);
     this.#lookups.set(name, lookup);
     lookup.signals.add(signal);

@@ -2,7 +2,6 @@ import { promises as dns } from 'node:dns';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
-import { newDeferred } from '../../internal/deferred.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { hostLookup } from './host-lookup.ts';
 import { splitHostPort } from './socket-address.ts';
@@ -25,7 +24,7 @@ let deadNames = 0;
  * the names that are looked up afterward.
  */
 async function lookupsAfter(dial: () => Promise<void>): Promise<string[]> {
-  const outage = newDeferred<void>();
+  const outage = Promise.withResolvers<void>();
   const lookup = vi.spyOn(dns, 'lookup').mockImplementation(async (name) => {
     if (name.startsWith('dead')) await outage.promise;
     // The mock's type is that of the last overload, which returns a single address.

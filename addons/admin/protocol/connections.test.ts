@@ -3,7 +3,6 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
 import { serveUntrustedClient } from '../../../dev/fixtures/transport/untrusted-connection.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { type LogFields, silentLogger } from '../../../internal/log/logger.ts';
 import { receivedError } from '../../../internal/raft-error.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
@@ -57,7 +56,7 @@ describe('RequestClient and RequestServer', () => {
   });
 
   it('multiplexes requests on one connection and accepts responses out of order', async () => {
-    const second = newDeferred<void>();
+    const second = Promise.withResolvers<void>();
     const { call } = await open(async (_kind, body) => {
       if (body === 'first') await second.promise;
       return body;
@@ -157,7 +156,7 @@ describe('RequestServer with an untrusted client', () => {
   });
 
   it('pauses reading while 4 MiB of requests are in flight', async () => {
-    const response = newDeferred<void>();
+    const response = Promise.withResolvers<void>();
     const { untrusted, send } = await serveUntrustedClient(() => response.promise);
     const large = encodeFrame({ id: 1, kind: RequestKind.Propose, body: new Uint8Array(3 << 20) });
     await send(greeting, large);

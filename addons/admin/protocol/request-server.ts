@@ -1,4 +1,3 @@
-import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { rateLimitLogs } from '../../../internal/log/rate-limit.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -103,7 +102,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
   /** True while the client is not reading responses. */
   #isCongested = false;
   /** Wakes the streamed results that wait for the client to read. */
-  #writable: Deferred<void> | null = null;
+  #writable: PromiseWithResolvers<void> | null = null;
   /** True while further requests are deferred to the next event loop iteration. */
   #isYielding = false;
   #isPaused = false;
@@ -282,7 +281,7 @@ class InboundConnection implements StreamHandler, LimitedConnection {
   async #writeParts(id: number, { parts }: StreamedResult): Promise<void> {
     for await (const { body, isLast } of parts) {
       while (this.#isCongested && !this.#isClosed) {
-        this.#writable ??= newDeferred();
+        this.#writable ??= Promise.withResolvers();
         await this.#writable.promise;
       }
       const kind = isLast ? ResponseKind.Result : ResponseKind.Part;

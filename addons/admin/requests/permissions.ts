@@ -37,9 +37,7 @@ export class Authorizer {
   /** The bytes that the caller on this connection must sign. */
   challenge(stream: StreamConnection): Uint8Array {
     if (!this.#acceptsToken(stream)) throw this.permissionError('token authentication', stream);
-    const challenge = this.#challenges.get(stream) ?? newChallenge();
-    this.#challenges.set(stream, challenge);
-    return challenge;
+    return this.#challenges.getOrInsertComputed(stream, newChallenge);
   }
 
   /** Grants the connection admin permission if `proof` is valid; throws otherwise. */

@@ -57,8 +57,7 @@ it('frees the slot after a failure', async () => {
 
 it('merges small chunks and splits large ones', async () => {
   const parts = [Buffer.alloc(5, 1), Buffer.alloc(2 * CHUNK_BYTES, 2), Buffer.alloc(1, 3)];
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of rechunk(Readable.from(parts))) chunks.push(chunk);
+  const chunks = await Array.fromAsync(rechunk(Readable.from(parts)));
   expect(chunks.map(({ length }) => length)).toEqual([CHUNK_BYTES, CHUNK_BYTES, 6]);
   expect(Buffer.concat(chunks).equals(Buffer.concat(parts))).toBe(true);
 });

@@ -35,8 +35,7 @@ function listInMemory() {
     apply: (command) => list.push(command),
     snapshot: () => [...list],
     async restore(items) {
-      list = [];
-      for await (const item of items) list.push(item);
+      list = await Array.fromAsync(items);
     },
   });
   return { fsm, items: (): readonly string[] => list };

@@ -1,4 +1,3 @@
-import { newDeferred } from '../../../internal/deferred.ts';
 import { printable } from '../../../internal/text.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { asError, hasCause, hasCode } from '../../../raft/internal.ts';
@@ -59,7 +58,7 @@ class StatusQuery {
   #best: QueriedServer;
   #relayed: Promise<void> | null = null;
   #hasDirectResponse = false;
-  readonly #done = newDeferred<void>();
+  readonly #done = Promise.withResolvers<void>();
 
   constructor(connection: Connection, to: Recipient) {
     this.#connection = connection;

@@ -6,7 +6,6 @@ import {
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState, type Timeout } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { type CallContext, type CallFuture, serveCluster } from '../index.ts';
 import { CallService } from './call-service.ts';
 
@@ -14,7 +13,7 @@ import { CallService } from './call-service.ts';
 function serve({ raft, id, fsm }: RunningServer) {
   const runs: unknown[] = [];
   const signals: AbortSignal[] = [];
-  const release = newDeferred<void>();
+  const release = Promise.withResolvers<void>();
   const cluster = serveCluster(raft, {
     calls: {
       echo(value: unknown) {
@@ -128,7 +127,7 @@ it('names the part of an argument or a result that cannot be copied', async () =
 });
 
 it.each(CALLERS)("does not tell %s that a handler's doubtful write was applied", async (name) => {
-  const servers = await three({ respond: () => newDeferred().promise });
+  const servers = await three({ respond: () => Promise.withResolvers().promise });
   expect(await servers[name].ask('write', 'x')).toBe('unknown ERR_OUTCOME_UNKNOWN');
 });
 
@@ -176,7 +175,7 @@ it("reaches a frozen leader's successor, and does not repeat what that one holds
 });
 
 it('waits until the FSM of a new leader has caught up', async () => {
-  const slow = newDeferred<void>();
+  const slow = Promise.withResolvers<void>();
   const { sim, a, b, c } = await three({ respond: () => slow.promise });
   await sim.begin(a.server, () => void a.raft.apply(utf8('x')));
   await sim.run(100);
@@ -202,7 +201,7 @@ it('aborts handlers when a restore begins, and runs the next on the restored sta
   await b.ask('write', 'discarded');
   const running = await b.call('wait');
   await sim.until(() => a.signals.length === 1);
-  const upload = newDeferred<void>();
+  const upload = Promise.withResolvers<void>();
   async function* slowly() {
     await upload.promise;
     yield* reader;

@@ -6,7 +6,6 @@ import {
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import type { ApplyFuture } from '../../../index.ts';
 import { concatBytes, utf8 } from '../../../internal/bytes.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { SimStreamLayer } from '../../../testing/sim/network/sim-stream-layer.ts';
 import { encodeFrame, PROTOCOL_HEADER, PROTOCOL_VERSION } from '../../admin/protocol/frames.ts';
 import { encodeBody } from '../../admin/requests/bodies.ts';
@@ -143,7 +142,7 @@ it("does not let one caller's timeout leave the other writes in doubt", async ()
 });
 
 it('waits for a slow command as long as its caller does', async () => {
-  const slow = newDeferred<string>();
+  const slow = Promise.withResolvers<string>();
   const sim = new SimulatedCluster();
   const { a, b } = await sim.three({ respond: () => slow.promise });
   const { result } = await sim.begin(b, () => b.apply('x', 0));

@@ -1,6 +1,5 @@
 import type { LeaderInfo, ServerAddress } from '../../../index.ts';
 import { onAbort } from '../../../internal/abort.ts';
-import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { MAX_TIMER_DELAY_MS } from '../../../internal/time/clock.ts';
 import { assertArray } from '../../../internal/validators.ts';
@@ -47,7 +46,7 @@ export class LeaderLink {
   readonly #addressee: Uint8Array;
   readonly #client: RequestClient;
   readonly #retired = new AbortController();
-  readonly #closed: Deferred<void> = newDeferred();
+  readonly #closed: PromiseWithResolvers<void> = Promise.withResolvers();
   #unsupportedUntilMs: number | null = null;
   #meta: Promise<Uint8Array | null> | null = null;
   /** True once this leader has answered a greeting in this term, over any link. */
@@ -56,7 +55,7 @@ export class LeaderLink {
   #batches = 0;
   /** The unanswered batches of commands and of calls. */
   #requests = 0;
-  #idle: Deferred<void> | null = null;
+  #idle: PromiseWithResolvers<void> | null = null;
 
   /** @param previous the link before this one, if any */
   constructor(local: LocalServer, leader: LeaderInfo, previous: LeaderLink | null) {
@@ -243,7 +242,7 @@ export class LeaderLink {
   }
 
   #checkLivenessUntilIdle(): void {
-    const idle = newDeferred<void>();
+    const idle = Promise.withResolvers<void>();
     this.#idle = idle;
     void withLivenessCheck(
       this.#local.clock,

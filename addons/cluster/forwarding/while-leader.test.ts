@@ -4,7 +4,6 @@ import {
   SimulatedCluster,
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState, silentLogger } from '../../../index.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { STATUS } from '../../admin/requests/status.ts';
 
 function aborted(signal: AbortSignal): Promise<void> {
@@ -78,7 +77,7 @@ it('starts again from the state that a restore has left', async () => {
 
 it('starts only once the FSM has applied the entries of earlier terms', async () => {
   const sim = new SimulatedCluster();
-  const slow = newDeferred<void>();
+  const slow = Promise.withResolvers<void>();
   const a = await sim.found('a');
   const b = await sim.joined('b', a, { respond: () => slow.promise });
   await sim.call(a, () => a.apply('x'));
@@ -106,7 +105,7 @@ it('waits for a job that ignores its signal, and says so', async () => {
   const warn = vi.fn();
   const a = await sim.found('a', { logger: { ...silentLogger, warn, child: undefined } as never });
   const b = await sim.joined('b', a);
-  const stuck = newDeferred<void>();
+  const stuck = Promise.withResolvers<void>();
   const { states } = await startJob(sim, a, (signal) => stuck.promise.then(() => void signal));
   await sim.run(100);
   await transfer(sim, a, b);
@@ -214,7 +213,7 @@ it('keeps what a job decides during a restore out of the restored state', async 
   const { meta, reader } = await backUp(sim, a);
   const { runs } = await startJob(sim, a);
   await sim.run(100);
-  const upload = newDeferred<void>();
+  const upload = Promise.withResolvers<void>();
   async function* slowly() {
     await upload.promise;
     yield* reader;

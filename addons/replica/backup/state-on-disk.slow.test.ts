@@ -26,8 +26,7 @@ async function start(name: string, database: SimulatedDatabase | null, backup?: 
     apply: (command: string) => list.push(command),
     snapshot: () => [...list],
     async restore(items: AsyncIterable<string>) {
-      list = [];
-      for await (const item of items) list.push(item);
+      list = await Array.fromAsync(items);
     },
   };
   if (backup !== undefined) await restoreReplica({ backup, data: join(directory, name) });

@@ -1,6 +1,6 @@
 import type { Log, ServerID } from '../../../index.ts';
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import {
   checkResponses,
   copyLog,

@@ -9,9 +9,9 @@ import {
   type MaybePromise,
   type ServerID,
 } from '../../../index.ts';
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import {
   BatchApplyError,
   declareCapabilities,

@@ -4,7 +4,6 @@ import {
   SimulatedReplicas,
 } from '../../../dev/sim/replica/simulated-replicas.ts';
 import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import type { Log } from '../../../raft/ports/log.ts';
 import { encodeEntry } from './entry.ts';
 import type { StateMachine } from './state-machine.ts';
@@ -214,7 +213,7 @@ it('allows rolling back a new machine until its first command, even after a snap
 
 it('shuts down the Raft node immediately if saving a version fails during close()', async () => {
   const { replicas, a, b, c, deploy } = await startCluster(1);
-  const write = newDeferred<void>();
+  const write = Promise.withResolvers<void>();
   const save = vi.spyOn(VersionRecord.prototype, 'save').mockReturnValue(write.promise);
   onTestFinished(() => save.mockRestore());
   for (const replica of [a, b, c]) await deploy(replica, 2);

@@ -1,7 +1,7 @@
 import type { Server } from '../../../index.ts';
 import { throwInvalid } from '../../../internal/checks.ts';
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import { asError, copyValue } from '../../../raft/internal.ts';
 import type { SnapshotStream } from './snapshot-stream.ts';
 

@@ -10,11 +10,11 @@ import {
 } from '../../../index.ts';
 import { onAbort } from '../../../internal/abort.ts';
 import { msgpackCodec } from '../../../internal/codec/msgpack-codec.ts';
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { sleep } from '../../../internal/time/wait.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import { inConfiguration } from '../../../raft/internal.ts';
 import { withDeadline } from '../../forwarding/retry.ts';
 import { BuiltInMachine } from '../commands/built-in.ts';

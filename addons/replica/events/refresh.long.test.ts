@@ -34,9 +34,7 @@ async function download(
   index = 1,
 ): Promise<Uint8Array[]> {
   return replicas.call(from, async (node) => {
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of await node.snapshot(index)) chunks.push(chunk);
-    return chunks;
+    return Array.fromAsync(await node.snapshot(index));
   });
 }
 

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { Channel } from '../../../internal/channel.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { Configuration } from '../../../raft/configuration.ts';
 import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../../raft/ports/messages.ts';
@@ -11,7 +10,7 @@ import { decodeSnapshot, encodeSnapshot } from './snapshot-stream.ts';
 
 /** Simulates downloading an external snapshot, and reports when the download is canceled. */
 async function download(index: number) {
-  const canceled = newDeferred<void>();
+  const canceled = Promise.withResolvers<void>();
   async function* bytes() {
     yield new Uint8Array(10);
   }
@@ -38,7 +37,7 @@ async function download(index: number) {
 
 function setUp() {
   const requests = new Channel<RPC>(10);
-  const loading = newDeferred<OpenSnapshot | null>();
+  const loading = Promise.withResolvers<OpenSnapshot | null>();
   const { handler } = new SnapshotRequests({
     deliver: (rpc) => void requests.trySend(rpc),
     logger: silentLogger,

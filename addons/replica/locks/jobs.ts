@@ -1,6 +1,5 @@
 import type { MaybePromise } from '../../../index.ts';
 import { assertOptions, describe } from '../../../internal/checks.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
@@ -98,8 +97,8 @@ export class Jobs {
       name,
       assertOptions('options', options, ['mode', 'signal', 'ttl']),
     );
-    const granted = newDeferred<ReleasableLock>();
-    const released = newDeferred<void>();
+    const granted = Promise.withResolvers<ReleasableLock>();
+    const released = Promise.withResolvers<void>();
     const release = (): Promise<void> => {
       released.resolve();
       return held;

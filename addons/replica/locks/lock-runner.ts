@@ -1,7 +1,6 @@
 import type { MaybePromise, ServerID, Timeout } from '../../../index.ts';
 import { onAbort } from '../../../internal/abort.ts';
 import { describe } from '../../../internal/checks.ts';
-import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { ownError, thrownByCallback } from '../../../internal/own-error.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -87,9 +86,9 @@ interface Caller {
   /** Controls the lock's signal while the callback runs. */
   running: AbortController | null;
   /** Resolves when the callback has settled, or will never get the lock. */
-  readonly settled: Deferred<void>;
+  readonly settled: PromiseWithResolvers<void>;
   /** Resolves when the request has left the table. */
-  readonly ended: Deferred<void>;
+  readonly ended: PromiseWithResolvers<void>;
 }
 
 /** How long `close()` waits for releases. All replicas may close at once, leaving no quorum. */
@@ -223,8 +222,8 @@ export class LockRunner {
   }
 
   #add(call: HoldCall): Caller {
-    const settled = newDeferred<void>();
-    const ended = newDeferred<void>();
+    const settled = Promise.withResolvers<void>();
+    const ended = Promise.withResolvers<void>();
     const caller: Caller = { call, result: null, wake: () => {}, running: null, settled, ended };
     this.#callers.set(call, caller);
     void Promise.all([settled.promise, ended.promise]).then(() => this.#callers.delete(call));

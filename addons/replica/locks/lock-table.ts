@@ -295,8 +295,10 @@ export class LockTable
 
   #add(request: TableRequest): void {
     const { id, name, lease, token } = request;
-    const queue = this.#queues.get(name) ?? { held: new Set(), waiting: new Set() };
-    this.#queues.set(name, queue);
+    const queue = this.#queues.getOrInsertComputed(name, () => ({
+      held: new Set(),
+      waiting: new Set(),
+    }));
     this.#requests.set(id, request);
     this.#leases.get(lease)?.requests.add(request);
     (token === null ? queue.waiting : queue.held).add(request);

@@ -21,8 +21,7 @@ export class Deadlines {
   }
 
   add(key: MapKey, expiresAtMs: number): void {
-    const slot = this.#slots.get(slotOf(expiresAtMs)) ?? new Set();
-    this.#slots.set(slotOf(expiresAtMs), slot.add(key));
+    this.#slots.getOrInsertComputed(slotOf(expiresAtMs), () => new Set()).add(key);
   }
 
   delete(key: MapKey, expiresAtMs: number): void {

@@ -14,9 +14,7 @@ export class PrefixTree<T> {
   add(prefix: string, item: T): void {
     let node = this.#root;
     for (let at = 0; at < prefix.length; at += 1) {
-      const child = node.children.get(prefix.charCodeAt(at)) ?? newNode();
-      node.children.set(prefix.charCodeAt(at), child);
-      node = child;
+      node = node.children.getOrInsertComputed(prefix.charCodeAt(at), newNode);
     }
     node.items = (node.items ?? new Set<T>()).add(item);
   }

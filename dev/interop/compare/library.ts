@@ -50,8 +50,7 @@ export async function receiveFromClosedChannel(): Promise<unknown> {
   await channel.send(true);
   channel.close();
   async function receiveAll(): Promise<unknown> {
-    const values = [];
-    for await (const value of channel) values.push(value);
+    const values = await Array.fromAsync(channel);
     return { values, closed: (await channel.receive()).done };
   }
   return [await receiveAll(), await receiveAll()];

@@ -339,8 +339,7 @@ export class ProcessCluster implements AsyncDisposable {
   }
 
   #recordLeader(term: number, id: string): void {
-    const ids = this.leaders.get(term) ?? new Set();
-    this.leaders.set(term, ids.add(id));
+    this.leaders.getOrInsertComputed(term, () => new Set()).add(id);
   }
 
   async #link(): Promise<void> {

@@ -51,8 +51,7 @@ export function checkLeaders(leaders: ReadonlyMap<number, ReadonlySet<string>>):
 export function checkStates(views: readonly StateView[]): void {
   const byIndex = new Map<number, StateView>();
   for (const view of views) {
-    const other = byIndex.get(view.index) ?? view;
-    byIndex.set(view.index, other);
+    const other = byIndex.getOrInsert(view.index, view);
     if (other.rest === view.rest) continue;
     const text = `at index ${view.index} ${other.id} has ${other.rest}, but ${view.id} has ${view.rest}`;
     throw new InvariantError('equal-states', text);

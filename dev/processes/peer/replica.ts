@@ -31,8 +31,7 @@ function newMachine(bug: ReplicaSettings['bug']) {
     },
     snapshot: () => [...items],
     async restore(restored: AsyncIterable<[string, number]>): Promise<void> {
-      items = [];
-      for await (const item of restored) items.push(item);
+      items = await Array.fromAsync(restored);
     },
   };
 }

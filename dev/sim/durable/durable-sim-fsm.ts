@@ -67,8 +67,7 @@ export async function openDurableFSM(
     },
     async stage(reader) {
       view.checkRestore();
-      const chunks: Uint8Array[] = [];
-      for await (const chunk of reader) chunks.push(chunk);
+      const chunks = await Array.fromAsync(reader);
       if (view.blockInRestore !== null) await view.blockInRestore();
       await connection.stage([concatBytes(chunks)]);
     },

@@ -114,8 +114,7 @@ export class SimulatedDatabase<Item = string> {
       stage: (items) =>
         this.#step(process, 'stage', async () => {
           process.staged = null;
-          const staged: Item[] = [];
-          for await (const item of items) staged.push(item);
+          const staged = await Array.fromAsync(items);
           process.staged = staged;
         }),
       swap: (position) => this.#step(process, 'swap', () => this.#swap(process, position)),
@@ -227,8 +226,7 @@ export class SimulatedDatabase<Item = string> {
 }
 
 async function* linesOf(reader: AsyncIterable<Uint8Array>): AsyncGenerator<string, void> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of reader) chunks.push(chunk);
+  const chunks = await Array.fromAsync(reader);
   const lines = utf8ToString(concatBytes(chunks)).split('\n');
   if (lines.pop() !== '') throw new Error('the snapshot is truncated mid-line');
   for (const line of lines) yield String(JSON.parse(line));

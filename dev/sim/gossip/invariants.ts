@@ -85,7 +85,7 @@ export class GossipInvariants implements MemberWatcher {
     if (decision === 'death') this.#checkNoUnreadRefutation(observer, other);
     if (decision !== 'suspicion') return;
     const key = `${other} ${observer.node.members.get(other)?.incarnation}`;
-    if (!this.#suspectedMs.has(key)) this.#suspectedMs.set(key, this.#world.scheduler.nowMs);
+    this.#suspectedMs.getOrInsert(key, this.#world.scheduler.nowMs);
   }
 
   /** Relies on the workload giving each event a unique name. */

@@ -61,12 +61,10 @@ export class SimSockets {
   /** The IP address and port of a machine. */
   endpointOf(address: ServerAddress): Endpoint {
     const host = this.#endpoints.size + 1;
-    const endpoint = this.#endpoints.get(address) ?? {
+    return this.#endpoints.getOrInsertComputed(address, () => ({
       addr: Uint8Array.of(10, 0, host >> 8, host & 0xff),
       port: PORT,
-    };
-    this.#endpoints.set(address, endpoint);
-    return endpoint;
+    }));
   }
 
   /** Returns the IP addresses of all listeners, like a DNS lookup of a service name. */

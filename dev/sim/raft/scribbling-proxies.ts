@@ -1,5 +1,5 @@
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Random } from '../../../internal/random.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import { capabilitiesOf } from '../../../raft/fsm-capabilities.ts';
 import { type FSM, isBatchingFSM } from '../../../raft/ports/fsm.ts';
 import type { Log } from '../../../raft/ports/log.ts';

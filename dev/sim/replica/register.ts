@@ -13,8 +13,6 @@ export class Register implements StateMachine {
   }
 
   async restore(items: AsyncIterable<unknown>): Promise<void> {
-    const restored: string[] = [];
-    for await (const item of items) restored.push(String(item));
-    this.commands = restored;
+    this.commands = await Array.fromAsync(items, String);
   }
 }

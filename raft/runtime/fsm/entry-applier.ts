@@ -1,5 +1,5 @@
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import { reportApplyFailure, SkippedEntries } from '../../apply-failure.ts';
 import { decodeConfiguration } from '../../configuration-codec.ts';
 import {

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { defaultConfig } from '../../config.ts';
@@ -23,7 +22,7 @@ it('starts a timer only for a store call that outlasts the event loop turn', asy
   );
   for (const turn of [1, 2]) {
     for (let at = 0; at < 100; at += 1) await store.read(Promise.resolve(at));
-    const slow = newDeferred<number>();
+    const slow = Promise.withResolvers<number>();
     const result = store.read(slow.promise);
     expect(turnEnds).toHaveLength(1);
     turnEnds.pop()?.();

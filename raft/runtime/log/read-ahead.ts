@@ -1,4 +1,4 @@
-import { isPromiseLike } from '../../../internal/deferred.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import type { Log } from '../../ports/log.ts';
 import type { NodeLimits } from '../shared/node-limits.ts';
 import { type Entries, takeEntries } from './entries.ts';

@@ -1,4 +1,3 @@
-import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { ServerID } from '../../configuration.ts';
@@ -36,7 +35,7 @@ interface WriteJob {
   readonly entries: Log[] | null;
   readonly perform: () => MaybePromise<void>;
   /** Resolves once the write is durable, and rejects if it fails. */
-  readonly done: Deferred<void>;
+  readonly done: PromiseWithResolvers<void>;
 }
 
 /**
@@ -60,7 +59,7 @@ export class StoreWriter {
   #compactSinceMs = 0;
   #compactedLast = false;
   /** Settles when the compaction ends; null unless a caller is waiting for that. */
-  #compacted: Deferred<void> | null = null;
+  #compacted: PromiseWithResolvers<void> | null = null;
   #idleWaiters: (() => void)[] = [];
 
   constructor(context: NodeContext) {
@@ -268,7 +267,7 @@ export class StoreWriter {
   async untilCompacted(): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     if (this.#compactTo === 0) return;
-    this.#compacted ??= newDeferred();
+    this.#compacted ??= Promise.withResolvers();
     await this.#compacted.promise;
   }
 
@@ -299,7 +298,7 @@ export class StoreWriter {
     entries: Log[] | null = null,
   ): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure);
-    const done = newDeferred<void>();
+    const done = Promise.withResolvers<void>();
     this.#queue.push({ what, entries, perform, done });
     this.#startNext();
     return done.promise;
@@ -364,7 +363,7 @@ export class StoreWriter {
       this.#endCompaction();
       telemetry.measureSince('raft.compactLogs', this.#compactSinceMs);
     };
-    const done = newDeferred<void>();
+    const done = Promise.withResolvers<void>();
     done.promise.catch(() => {}); // No caller awaits a single chunk.
     return { what: 'compactLog', entries: null, perform, done };
   }

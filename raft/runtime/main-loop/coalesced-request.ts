@@ -1,6 +1,6 @@
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { yieldIfDue } from '../../../internal/time/turn-budget.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import type { MainInput } from '../../core/input.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import { ErrEnqueueTimeout, ErrRaftShutdown } from '../../errors.ts';

@@ -9,7 +9,6 @@ import {
   VirtualTime,
 } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import type { MainInput } from '../../core/input.ts';
 import { ErrLeadershipLost, ErrRaftShutdown } from '../../errors.ts';
 import type { Abortable } from '../../timeout.ts';
@@ -69,7 +68,7 @@ describe('linearizable reads', () => {
 
   // Covers invariant 11: confirm leadership and wait before a read
   it('retries if an uncommitted restore has replaced the state', async () => {
-    const restore = newDeferred<void>();
+    const restore = Promise.withResolvers<void>();
     let pending: Promise<void> | undefined = restore.promise;
     const fsm = { fsmIndex: 65, untilFinished: () => pending };
     const posted: MainInput[] = [];

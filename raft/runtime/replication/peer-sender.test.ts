@@ -4,7 +4,6 @@ import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
 import { ExtendedHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, logOf, turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { Channel } from '../../../internal/channel.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import type { PeerInput } from '../../core/input.ts';
@@ -169,7 +168,7 @@ describe('stale requests', () => {
 
   it('closes a pipeline that finishes opening after the peer’s epoch changes', async () => {
     const { senders, trans, pipeline, peer, kinds, effect } = setUp();
-    const opened = newDeferred<AppendPipeline>();
+    const opened = Promise.withResolvers<AppendPipeline>();
     trans.appendEntriesPipeline = () => opened.promise;
     senders.append(effect({ pipelined: true }));
     await turn();
@@ -314,7 +313,7 @@ describe('pipelined AppendEntries', () => {
 
   it('closes a pipeline that opens after replication to the peer has stopped', async () => {
     const { senders, trans, pipeline, peer, effect } = setUp();
-    const opened = newDeferred<AppendPipeline>();
+    const opened = Promise.withResolvers<AppendPipeline>();
     trans.appendEntriesPipeline = () => opened.promise;
     senders.append(effect({ pipelined: true }));
     await turn();

@@ -1,8 +1,8 @@
 import { requireSync } from '../../../internal/callbacks.ts';
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import { isPrivateStream, markDisposableRequest } from '../../../internal/ownership.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import { formatPeer, type ServerAddress } from '../../configuration.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';

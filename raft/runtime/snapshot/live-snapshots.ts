@@ -1,5 +1,4 @@
 import { onAbort } from '../../../internal/abort.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
@@ -78,7 +77,7 @@ export class LiveSnapshots {
         "add the wrapper inside the module's factory instead";
       logger?.warn({ reason }, 'snapshot worker bypassed, taking a snapshot on the main thread');
     }
-    const resumed = newDeferred<void>();
+    const resumed = Promise.withResolvers<void>();
     this.#pause = resumed.promise;
     return new PausingSnapshot(snapshot, signal, () => {
       this.#pause = null;

@@ -178,8 +178,7 @@ describe('the full snapshot format', () => {
       apply: (command: string) => items.push(command),
       snapshot: () => [...items],
       async restore(restored: AsyncIterable<string>) {
-        items = [];
-        for await (const item of restored) items.push(item);
+        items = await Array.fromAsync(restored);
       },
     };
     return typedFSM(machine, text);

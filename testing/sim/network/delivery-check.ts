@@ -82,8 +82,7 @@ export class DeliveryCheck {
 
   /** Records that `from` dialed the address `called` and reached the server at `reached`. */
   connected(from: ServerAddress, called: ServerAddress, reached: ServerAddress): void {
-    const routes = this.#routes.get(reached) ?? new Set();
-    this.#routes.set(reached, routes.add(`${from}>${called}`));
+    this.#routes.getOrInsertComputed(reached, () => new Set()).add(`${from}>${called}`);
   }
 
   /** Records a request sent to the address `called`. */
@@ -95,8 +94,7 @@ export class DeliveryCheck {
   ): void {
     sequence.add(hashMessage(request));
     const route = `${from}>${called}`;
-    const sequences = this.#sent.get(route) ?? new Set();
-    this.#sent.set(route, sequences.add(sequence));
+    this.#sent.getOrInsertComputed(route, () => new Set()).add(sequence);
   }
 
   /** Checks a request delivered to the node at `reached`. */

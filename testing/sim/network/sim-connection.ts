@@ -1,5 +1,4 @@
 import { concatBytes } from '../../../internal/bytes.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
 import type { StreamConnection, StreamHandler } from '../../../transport/stream/stream-layer.ts';
@@ -213,7 +212,7 @@ export class SimConnection implements StreamConnection {
   readonly #random: Random;
   readonly #wire: Wire;
   readonly #sendBufferBytes: number;
-  readonly #closed = newDeferred<void>();
+  readonly #closed = Promise.withResolvers<void>();
   readonly #unregister: () => void;
   #peer: SimConnection | null = null;
   #handler: StreamHandler | null = null;

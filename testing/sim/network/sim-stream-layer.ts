@@ -1,4 +1,3 @@
-import { newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Random } from '../../../internal/random.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
@@ -55,7 +54,7 @@ export class SimStreamLayer implements StreamLayer {
     const network = this.#network;
     const from = this.#address;
     const to = network.destinationOf(from, address);
-    const { promise, resolve, reject } = newDeferred<StreamConnection>();
+    const { promise, resolve, reject } = Promise.withResolvers<StreamConnection>();
     let isSettled = false;
     const settle = (how: () => void): void => {
       isSettled = true;

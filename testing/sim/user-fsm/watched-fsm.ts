@@ -1,6 +1,6 @@
 import { requireSync } from '../../../internal/callbacks.ts';
-import { isPromiseLike } from '../../../internal/deferred.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import type { Configuration, ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import {

@@ -1,5 +1,5 @@
 import { utf8, utf8ToString } from '../../../internal/bytes.ts';
-import { isPromiseLike } from '../../../internal/deferred.ts';
+import { isPromiseLike } from '../../../internal/type-guards.ts';
 import type { BatchingFSM, CheckingFSM, FSMSnapshot } from '../../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../../raft/ports/log.ts';
 import type { RestoreReader, SnapshotSink } from '../../../raft/ports/snapshot.ts';

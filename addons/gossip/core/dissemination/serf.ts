@@ -1,4 +1,3 @@
-import { bytesToBase64 } from '../../../../internal/base64.ts';
 import { utf8 } from '../../../../internal/bytes.ts';
 import {
   decodeSerf,
@@ -83,7 +82,7 @@ function broadcastEvent(node: GossipNode, event: UserEventMessage): void {
 }
 
 function eventKey({ time, name, payload }: UserEventMessage): string {
-  return `event ${time} ${name} ${bytesToBase64(payload)}`;
+  return `event ${time} ${name} ${payload.toBase64()}`;
 }
 
 /** Delivers an event, unless it was delivered before. */

@@ -137,8 +137,6 @@ export class Calls {
   }
 
   #signalOf(process: SimProcess): AbortController {
-    const controller = this.#signals.get(process) ?? new AbortController();
-    this.#signals.set(process, controller);
-    return controller;
+    return this.#signals.getOrInsertComputed(process, () => new AbortController());
   }
 }

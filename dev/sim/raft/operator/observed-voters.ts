@@ -95,9 +95,11 @@ export class ObservedVoters {
   }
 
   #of({ disk }: NodeView): Observed {
-    const observed = this.#observed.get(disk) ?? { hasCaughtUp: false, list: null, saved: [] };
-    this.#observed.set(disk, observed);
-    return observed;
+    return this.#observed.getOrInsertComputed(disk, () => ({
+      hasCaughtUp: false,
+      list: null,
+      saved: [],
+    }));
   }
 
   /** Returns the server's list if `request` carries it, and not an older one. */

@@ -32,8 +32,7 @@ export function durableJournal(
       const rows = await snapshot();
       return {
         async *[Symbol.asyncIterator]() {
-          const lines: string[] = [];
-          for await (const line of rows) lines.push(line);
+          const lines = await Array.fromAsync(rows);
           yield* itemsOf(lines, version);
         },
         release: rows.release,

@@ -13,10 +13,8 @@ export const oneVotePerTerm: Invariant = {
   watch(_facts, violated) {
     const votesByServer = new Map<SimDisk, Map<string, string>>();
     const check = ({ id, stableDisk }: NodeView, ballot: string, candidate: string): void => {
-      const votes = votesByServer.get(stableDisk) ?? new Map<string, string>();
-      votesByServer.set(stableDisk, votes);
-      const before = votes.get(ballot) ?? candidate;
-      votes.set(ballot, before);
+      const votes = votesByServer.getOrInsertComputed(stableDisk, () => new Map<string, string>());
+      const before = votes.getOrInsert(ballot, candidate);
       if (before !== candidate)
         violated(`${id} ${ballot} votes a second time, for another candidate`);
     };
