@@ -1,6 +1,6 @@
 /**
- * Node.js times only the final pause of a collection that marks the heap incrementally. On Node.js
- * 24, under large commands, the marking steps hold the thread for one to five times as long again.
+ * Node.js times only the final pause of a collection that marks the heap incrementally. Under large
+ * commands, the marking steps that `--trace-gc` reports take about twice as long as that pause.
  */
 const INCREMENTAL_FACTOR = 2;
 
