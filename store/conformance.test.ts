@@ -1,8 +1,8 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, it } from 'vitest';
+import { afterAll, describe, it } from 'vitest';
 import { logOwnership, valueOwnership } from '../dev/fixtures/ownership.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import type { LogStore } from '../raft/ports/log.ts';
 import type { StableStore } from '../raft/ports/stable.ts';
 import type { StoreFactory } from '../testing/conformance/conformance.ts';
@@ -14,13 +14,8 @@ import { type LMDBStore, newLMDBStore } from './lmdb/index.ts';
 import { newLogCache } from './log-cache.ts';
 import { newWALStore, type WALStore } from './wal/index.ts';
 
-let baseDirectory = '';
+const baseDirectory = await temporaryDirectory(afterAll);
 const storePaths = new Map<LogStore, string>();
-
-beforeAll(async () => {
-  baseDirectory = await mkdtemp(join(tmpdir(), 'quorate-store-'));
-});
-afterAll(() => rm(baseDirectory, { recursive: true }));
 
 /** Returns a factory that opens each on-disk store in a fresh directory. */
 function onDisk<S extends LMDBStore | WALStore>(

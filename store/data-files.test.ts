@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { chmod, mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 import { needs } from '../dev/fixtures/needs.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 
 const NO_CAPABILITIES = ['--inh-caps=-all', '--bounding-set=-all'];
 
@@ -24,15 +24,11 @@ console.log('opened');
 `;
 
 const program = await bundleProgram(PROGRAM);
-let directory = '';
+const directory = await temporaryDirectory(afterAll);
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'quorate-parent-'));
   await mkdir(join(directory, 'parent', 'made'), { recursive: true });
 });
-afterAll(async () => {
-  await chmod(join(directory, 'parent'), 0o700);
-  await rm(directory, { recursive: true });
-});
+afterAll(() => chmod(join(directory, 'parent'), 0o700));
 
 it('opens stores under a directory with execute but no read permission', async (context) => {
   needs(context, 'Unix');

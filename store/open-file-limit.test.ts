@@ -1,11 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 import { needs } from '../dev/fixtures/needs.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 
 /** Writes, reads and deletes while other code takes each descriptor as soon as it is free. */
 const PROGRAM = `
@@ -37,11 +35,7 @@ process.exit();
 `;
 
 const program = await bundleProgram(PROGRAM);
-let directory = '';
-beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'quorate-files-'));
-});
-afterAll(() => rm(directory, { recursive: true }));
+const directory = await temporaryDirectory(afterAll);
 
 it('keeps the WAL working while other code exhausts the file descriptor limit', async (context) => {
   needs(context, 'Unix', 'sh');

@@ -1,17 +1,12 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { ServerSuffrage } from '../raft/configuration.ts';
 import { readConfigJSON, readPeersJSON } from './peers-json.ts';
 
 const { Voter, Nonvoter } = ServerSuffrage;
-let folder = '';
-
-beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'quorate-peers-'));
-});
-afterAll(() => rm(folder, { recursive: true }));
+const folder = await temporaryDirectory(afterAll);
 
 async function writePeersFile(content: string | Uint8Array): Promise<string> {
   const path = join(folder, 'peers.json');

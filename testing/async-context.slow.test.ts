@@ -1,13 +1,11 @@
 // Tests docs/reference/callbacks.md#asynclocalstorage.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { newAutopilot } from '../addons/autopilot/index.ts';
 import { createGossip } from '../addons/gossip/index.ts';
 import { startReplica } from '../addons/replica/index.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { Configuration, newRaft, silentLogger } from '../index.ts';
 import { seededRandom } from '../internal/random.ts';
 import { newInmemSnapshotStore } from '../snapshot/index.ts';
@@ -65,8 +63,7 @@ describe('AsyncLocalStorage', () => {
   });
 
   it("runs only a replica's jobs in their caller's context", async () => {
-    const data = await mkdtemp(join(tmpdir(), 'quorate-context-'));
-    onTestFinished(() => rm(data, { recursive: true }));
+    const data = await temporaryDirectory(onTestFinished);
     const replica = await storage.run('startup', () =>
       startReplica({
         cluster: 'context',

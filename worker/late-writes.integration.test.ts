@@ -1,8 +1,9 @@
 import { setTimeout } from 'node:timers/promises';
 import { BroadcastChannel } from 'node:worker_threads';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory, until } from '../dev/fixtures/real-world.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { startSoleVoter } from '../dev/fixtures/snapshot/sole-voter.ts';
+import { waitFor } from '../dev/processes/cluster/wait.ts';
 import type { FSM } from '../index.ts';
 import { newFileSnapshotStore } from '../snapshot/index.ts';
 import { withSnapshotWorker } from './with-snapshot-worker.ts';
@@ -50,7 +51,10 @@ describe.each<[string, (name: string) => Promise<FSM>, number]>([
     const channel = new BroadcastChannel(directory);
     onTestFinished(() => channel.close());
     channel.postMessage('write');
-    await until(() => raft.status().snapshotFailure?.code === 'ERR_SNAPSHOT_CLOSED');
+    await waitFor(
+      'the failure',
+      () => raft.status().snapshotFailure?.code === 'ERR_SNAPSHOT_CLOSED',
+    );
     while ((await snaps.list()).length > 0) await setTimeout(1);
     await expect(raft.snapshot()).rejects.toThrow('must await all its writes');
     await raft.shutdown();

@@ -1,8 +1,6 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { Configuration } from '../raft/configuration.ts';
 import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
@@ -38,8 +36,7 @@ it.each([
 });
 
 it('verifies a large snapshot on the main thread if no thread can start', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-worker-'));
-  onTestFinished(() => rm(directory, { recursive: true }));
+  const directory = await temporaryDirectory(onTestFinished);
   const store = await newFileSnapshotStore(directory, 1, silentLogger);
   const sink = await store.create(1, 1, 1, new Configuration([]), 1, addressTransport);
   await sink.write(new Uint8Array(9_000_000));

@@ -121,18 +121,14 @@ async function run(
     const [, transport] = newInmemTransport('a:1');
     if (isNew) await bootstrapCluster(CONFIG, store, store, snapshots, transport, voters('a'));
     const fsm = new Counter();
-    const raft = await newRaft(CONFIG, fsm, store, store, snapshots, transport);
-    try {
-      for await (const isLeader of raft.leaderCh()) if (isLeader) break;
-      await raft.barrier();
-      Object.assign(held, { count: fsm.count, term: store.getUint64(KEY_CURRENT_TERM) });
-      const write = async (count: number): Promise<void> => {
-        for (let i = 0; i < count; i += 1, held.count += 1) await raft.apply(utf8('command'));
-      };
-      await work({ write, snapshot: async () => raft.snapshot() });
-    } finally {
-      await raft.shutdown();
-    }
+    await using raft = await newRaft(CONFIG, fsm, store, store, snapshots, transport);
+    for await (const isLeader of raft.leaderCh()) if (isLeader) break;
+    await raft.barrier();
+    Object.assign(held, { count: fsm.count, term: store.getUint64(KEY_CURRENT_TERM) });
+    const write = async (count: number): Promise<void> => {
+      for (let i = 0; i < count; i += 1, held.count += 1) await raft.apply(utf8('command'));
+    };
+    await work({ write, snapshot: async () => raft.snapshot() });
   } finally {
     await close();
   }

@@ -1,4 +1,5 @@
 /** Everything that reads an LMDB log must handle blocks, corrupt or not. */
+
 import { createReadStream } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { endianness } from 'node:os';
@@ -8,9 +9,10 @@ import { createGunzip } from 'node:zlib';
 import { unpackTar } from 'modern-tar/fs';
 import { beforeEach, describe, expect, it, onTestFinished, type TestContext } from 'vitest';
 import { quorateWithInput } from '../../dev/fixtures/admin/admin-cluster.ts';
-import { GENEROUS_MS, temporaryDirectory, until } from '../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import { ROOT } from '../../dev/root.ts';
 import { Configuration, defaultConfig, type FSM, newRaft, silentLogger } from '../../index.ts';
 import { IDENTITY, KEY_CURRENT_TERM, writeRecord } from '../../raft/ports/stable.ts';
@@ -108,7 +110,7 @@ async function start(id: string) {
 
 async function startLeader() {
   const node = await start('a');
-  await until(() => node.raft.leader() !== '' || node.raft.fatal !== null);
+  await waitFor('a leader', () => node.raft.leader() !== '' || node.raft.fatal !== null);
   await node.raft.barrier(GENEROUS_MS);
   return node;
 }
@@ -166,7 +168,7 @@ describe('a corrupt block', () => {
     a.transport.connect('b', b.transport);
     b.transport.connect('a', a.transport);
     await a.raft.addNonvoter('b', 'b', 0, GENEROUS_MS);
-    await until(() => b.applied.length === 40 || a.raft.fatal !== null);
+    await waitFor('the commands', () => b.applied.length === 40 || a.raft.fatal !== null);
     expect(b.applied).toEqual(indexes(1, 40));
     expect(await b.snapshots.list()).toMatchObject([{ index: 25 }]);
   });

@@ -4,8 +4,9 @@ import { rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { AdminCluster, type Name, quorate } from '../../dev/fixtures/admin/admin-cluster.ts';
-import { GENEROUS_MS, until } from '../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { ListFSM } from '../../dev/fixtures/runtime.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import {
   defaultConfig,
   loadOrCreateServerID,
@@ -47,14 +48,14 @@ async function startCluster(followers: readonly Name[]) {
   const bootstrap = async (name: Name) => {
     const { id, raft } = cluster.server(name);
     await raft.bootstrapCluster({ servers: [{ id, address: addresses[name] }] });
-    await until(() => raft.state() === RaftState.Leader);
+    await waitFor('a leader', () => raft.state() === RaftState.Leader);
     await raft.barrier();
-    await until(() => raft.clusterID() !== '');
+    await waitFor('the cluster ID', () => raft.clusterID() !== '');
     return raft;
   };
   const leader = await bootstrap('a');
   for (const name of followers) await leader.addVoter(cluster.server(name).id, addresses[name]);
-  await until(() =>
+  await waitFor('the followers', () =>
     followers.every((name) => cluster.server(name).raft.lastIndex() === leader.lastIndex()),
   );
   return { cluster, addresses, directories, bootstrap };
@@ -114,5 +115,5 @@ it('leads from verify and reset to a recovery if one of two voters is corrupt', 
   expect(await run('reset', directories.b)).toMatch(toRecovery);
   expect(await run('recover', directories.a, '--yes')).toMatch(/^0: /);
   const survivor = await cluster.start('a');
-  await until(() => survivor.raft.leaderWithID().id === id);
+  await waitFor('the new leader', () => survivor.raft.leaderWithID().id === id);
 });

@@ -1,10 +1,8 @@
 import { pbkdf2, pbkdf2Sync } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { poolThreads } from '../../internal/thread-pool.ts';
 import { replicatedMap, startReplica } from './index.ts';
@@ -24,7 +22,7 @@ function iterations(): number {
 }
 
 it('survives 300 concurrent pbkdf2 calls and warns about the saturated thread pool', async () => {
-  const data = mkdtempSync(join(tmpdir(), 'quorate-pool-'));
+  const data = await temporaryDirectory(onTestFinished);
   const log = new CapturingLogger();
   const replica = await startReplica({
     cluster: 'test',
@@ -35,10 +33,7 @@ it('survives 300 concurrent pbkdf2 calls and warns about the saturated thread po
     logger: log,
     config: { diskTimeout: DISK_TIMEOUT_MS },
   });
-  onTestFinished(async () => {
-    await replica.close();
-    rmSync(data, { recursive: true });
-  });
+  onTestFinished(() => replica.close());
   await replica.init();
   await replica.apply({ set: ['before', 1] });
   const count = iterations();

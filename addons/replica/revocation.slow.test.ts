@@ -1,7 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { INITIAL_VOTERS, replicaCluster } from '../../dev/fixtures/admin/admin-cluster.ts';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
-import { GENEROUS_MS, until } from '../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { newTLSStreamLayer } from '../../transport/stream/tls-stream-layer.ts';
@@ -37,5 +38,5 @@ it('disconnects a revoked admin client, while every write succeeds', async () =>
   }
 
   await expect(client.call(cluster.addresses.a, request)).rejects.toThrow();
-  await until(() => servers.every(({ map }) => map.get('key 2') === writes));
+  await waitFor('the writes', () => servers.every(({ map }) => map.get('key 2') === writes));
 });

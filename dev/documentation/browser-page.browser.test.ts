@@ -1,10 +1,10 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { BROWSER, newProfile } from '../browser/profile.ts';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
 import { readText } from '../lint/source-tree.ts';
 import { initCluster } from '../processes/cluster/http-service.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
@@ -24,7 +24,7 @@ it(`runs the server and browser examples from ${PAGE} in ${BROWSER}`, async () =
   await mkdir(join(ROOT, folder), { recursive: true });
   await writeFile(join(ROOT, folder, 'server.js'), transpileExample(server));
   await writeFile(join(ROOT, folder, 'page.ts'), page.text);
-  const cwd = await mkdtemp(join(tmpdir(), 'quorate-browser-'));
+  const cwd = await temporaryDirectory(onTestFinished);
   const child = fork(join(ROOT, folder, 'server.js'), { cwd, stdio: 'ignore' });
   try {
     await initCluster(/quorate init ([\d.:]+)/.exec(text)?.[1] ?? '');
@@ -36,7 +36,6 @@ it(`runs the server and browser examples from ${PAGE} in ${BROWSER}`, async () =
   } finally {
     child.kill('SIGKILL');
     await once(child, 'exit');
-    await rm(cwd, { recursive: true, force: true });
     await rm(join(ROOT, folder), { recursive: true, force: true });
   }
 });

@@ -1,11 +1,11 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { writeArchive } from '../../addons/admin/archive/archive.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
 import { ProcessCluster } from '../processes/cluster/process-cluster.ts';
 import { runProgram } from '../processes/cluster/program.ts';
@@ -24,11 +24,10 @@ function* customers(): Generator<[string, string]> {
   }
 }
 
-let directory: string;
+const directory = await temporaryDirectory(afterAll);
 let backup: string;
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'quorate-large-restore-'));
   backup = join(directory, 'backup.tar.gz');
   const store = newInmemSnapshotStore();
   const sink = await store.create(1, 1, 1, new Configuration([]), 1, addressTransport);
@@ -37,8 +36,6 @@ beforeAll(async () => {
   const { meta, reader } = await store.open(sink.id());
   await writeFile(backup, writeArchive({ meta, state: reader, cluster: '', time: new Date() }));
 });
-
-afterAll(() => rm(directory, { recursive: true }));
 
 // The plain FSM parses each chunk as it arrives. Go followers do not wait for a blocked leader.
 it.each<{ fsm: string; followers: Kind }>([

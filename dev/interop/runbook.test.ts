@@ -1,7 +1,7 @@
-import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { cp, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
 import { readText } from '../lint/source-tree.ts';
 import { type Kind, PeerProcess, peerCommand } from '../processes/cluster/peer-process.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
@@ -20,14 +20,11 @@ const running = new Map<string, PeerProcess>();
 const kinds = new Map<string, Kind>();
 let directory = '';
 
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-interop-'));
+beforeEach(async ({ onTestFinished }) => {
+  directory = await temporaryDirectory(onTestFinished);
 });
 
-afterEach(async () => {
-  await killChildren();
-  await rm(directory, { recursive: true });
-});
+afterEach(killChildren);
 
 interface Server {
   readonly id: string;

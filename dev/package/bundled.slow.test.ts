@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BuildOptions, build } from 'esbuild';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
 import { readText } from '../lint/source-tree.ts';
 import { ROOT } from '../root.ts';
 
@@ -26,12 +26,11 @@ const PROGRAM = `
 
 let cwd: string;
 
-beforeEach(() => {
-  cwd = mkdtempSync(join(tmpdir(), 'quorate-bundled-'));
+beforeEach(async ({ onTestFinished }) => {
+  cwd = await temporaryDirectory(onTestFinished);
   mkdirSync(join(cwd, 'node_modules'));
   symlinkSync(ROOT, join(cwd, 'node_modules/quorate'), 'junction');
 });
-afterEach(() => rmSync(cwd, { recursive: true }));
 
 async function bundleAndRun(options: BuildOptions, ...flags: string[]): Promise<string[]> {
   const outfile = join(cwd, options.format === 'esm' ? 'out.mjs' : 'out.cjs');

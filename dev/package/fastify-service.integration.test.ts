@@ -1,6 +1,5 @@
 // A Fastify service with pino, written against the built package as an application would be.
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
 import Fastify from 'fastify';
 import {
@@ -18,6 +17,7 @@ import { newFileSnapshotStore } from 'quorate/snapshot';
 import { newLMDBStore } from 'quorate/store/lmdb';
 import { newTCPTransport } from 'quorate/transport';
 import { expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -105,8 +105,7 @@ async function post(url: string) {
 }
 
 it('logs errors, retries, observes the leader and shuts down in a Fastify service', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-fastify-'));
-  onTestFinished(() => rm(directory, { recursive: true }));
+  const directory = await temporaryDirectory(onTestFinished);
   const listen = () => newTCPTransport('127.0.0.1:0', null, 3, TIMEOUT_MS);
 
   // The first request arrives before the election. A sole voter cannot lose leadership afterward.

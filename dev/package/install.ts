@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -59,23 +59,18 @@ async function commitWorkingTree(repository: string): Promise<void> {
  * @param files the files of the tarball, which the installed package must have too
  */
 export async function checkGitInstall(files: readonly string[]): Promise<void> {
-  const root = await mkdtemp(join(tmpdir(), 'quorate-git-'));
-  try {
-    const [repository, folder] = [join(root, 'quorate.git'), join(root, 'consumer')];
-    await commitWorkingTree(repository);
-    await mkdir(folder);
-    const url = `git+${pathToFileURL(repository)}`;
-    await install(folder, '--omit=dev', '--allow-git=root', '--prefer-offline', url);
-    // The names of the chunks depend on the name of the directory that they were built in.
-    const missing = files.filter(
-      (file) =>
-        !file.includes('/chunks/') && !existsSync(join(folder, 'node_modules/quorate', file)),
-    );
-    assert.deepEqual(missing, []);
-    await checkReadmeProgram(folder);
-    // The page's commands need a POSIX shell.
-    if (process.platform !== 'win32') await checkPortingPath(folder);
-  } finally {
-    await rm(root, { recursive: true, force: true });
-  }
+  await using root = await mkdtempDisposable(join(tmpdir(), 'quorate-git-'));
+  const [repository, folder] = [join(root.path, 'quorate.git'), join(root.path, 'consumer')];
+  await commitWorkingTree(repository);
+  await mkdir(folder);
+  const url = `git+${pathToFileURL(repository)}`;
+  await install(folder, '--omit=dev', '--allow-git=root', '--prefer-offline', url);
+  // The names of the chunks depend on the name of the directory that they were built in.
+  const missing = files.filter(
+    (file) => !file.includes('/chunks/') && !existsSync(join(folder, 'node_modules/quorate', file)),
+  );
+  assert.deepEqual(missing, []);
+  await checkReadmeProgram(folder);
+  // The page's commands need a POSIX shell.
+  if (process.platform !== 'win32') await checkPortingPath(folder);
 }

@@ -5,7 +5,7 @@
  * Run `node smoke.ts` wherever the package is installed.
  */
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -115,18 +115,14 @@ async function checkReplica(data: string): Promise<void> {
   });
 }
 
-const folder = await mkdtemp(join(tmpdir(), 'quorate-smoke-'));
-try {
-  // Verification would encode on the main thread.
-  const options = { verify: false };
-  const first = await withSnapshotWorker<Counter>(COUNTER_MODULE, undefined, options);
-  assert.deepEqual(await runNode(folder, COMMANDS, first, () => first.counts()), [COMMANDS, 0]);
-  const second = await withSnapshotWorker<Counter>(COUNTER_MODULE, undefined, options);
-  assert.deepEqual(await runNode(folder, 0, second, () => second.counts()), [COMMANDS, 1]);
-  const third = await newWorkerFSM<Counter>(COUNTER_MODULE);
-  assert.deepEqual(await runNode(folder, 0, third, () => third.call('counts')), [COMMANDS, 1]);
-  await checkReplica(join(folder, 'replica'));
-  console.log(`${COMMANDS} commands survived a restart on Node ${process.version}`);
-} finally {
-  await rm(folder, { recursive: true, force: true });
-}
+await using folder = await mkdtempDisposable(join(tmpdir(), 'quorate-smoke-'));
+// Verification would encode on the main thread.
+const options = { verify: false };
+const first = await withSnapshotWorker<Counter>(COUNTER_MODULE, undefined, options);
+assert.deepEqual(await runNode(folder.path, COMMANDS, first, () => first.counts()), [COMMANDS, 0]);
+const second = await withSnapshotWorker<Counter>(COUNTER_MODULE, undefined, options);
+assert.deepEqual(await runNode(folder.path, 0, second, () => second.counts()), [COMMANDS, 1]);
+const third = await newWorkerFSM<Counter>(COUNTER_MODULE);
+assert.deepEqual(await runNode(folder.path, 0, third, () => third.call('counts')), [COMMANDS, 1]);
+await checkReplica(join(folder.path, 'replica'));
+console.log(`${COMMANDS} commands survived a restart on Node ${process.version}`);

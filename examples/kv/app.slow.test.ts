@@ -1,12 +1,10 @@
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
 import net from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { errors } from 'quorate';
 import { replicatedMap, startReplica } from 'quorate/replica';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { storeApp } from './app.ts';
@@ -17,8 +15,8 @@ const manyRecords = { k: 0, ...Array(1000).fill(0) };
 let stop = async () => {};
 let app: ReturnType<typeof storeApp>;
 
+const data = await temporaryDirectory(afterAll);
 beforeAll(async () => {
-  const data = await mkdtemp(join(tmpdir(), 'quorate-kv-'));
   const peers = { a: await freeAddress() };
   const settings = { cluster: 'kv', id: 'a', peers, data, machine: records, logger: silentLogger };
   const replica = await startReplica(settings);
@@ -27,7 +25,6 @@ beforeAll(async () => {
   stop = async () => {
     await app.close();
     await replica.close();
-    await rm(data, { recursive: true });
   };
 });
 afterAll(() => stop());
@@ -66,13 +63,12 @@ describe('the key-value store', () => {
 
   it('gives Fastify a separate error for each failed request', async () => {
     const machine = replicatedMap<string, unknown>();
-    const data = await mkdtemp(join(tmpdir(), 'quorate-kv-'));
+    const data = await temporaryDirectory(onTestFinished);
     const peers = { a: await freeAddress() };
     const settings = { cluster: 'kv', id: 'a', peers, data, machine, logger: silentLogger };
     const replica = await startReplica(settings);
     await replica.init();
     await replica.close();
-    await rm(data, { recursive: true });
     const seen: Error[] = [];
     const closed = storeApp(replica, machine);
     closed.addHook('onError', async (_request, _reply, error) => seen.push(error));

@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { npmCommand, pack } from '../../dev/package/tarball.ts';
 import {
   checkLinearizable,
@@ -93,8 +93,7 @@ class Clients {
 }
 
 it('stays linearizable through kills and lost disks when copied into a new project', async () => {
-  const project = mkdtempSync(join(tmpdir(), 'quorate-raft-kv-'));
-  onTestFinished(() => rmSync(project, { recursive: true }));
+  const project = await temporaryDirectory(onTestFinished);
   const servers = new RaftServers(await findPorts(7601), project, createProject(project));
   onTestFinished(() => servers.close());
   await servers.bootstrap();

@@ -1,9 +1,8 @@
 import fs from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { devNull, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { devNull } from 'node:os';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { needs } from '../../dev/fixtures/needs.ts';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { nodeFileSystem, retryWhileBusy } from './node-file-system.ts';
 
 it("reads and writes buffers above Node's 2 GiB per-call limit", async (context) => {
@@ -16,8 +15,7 @@ it("reads and writes buffers above Node's 2 GiB per-call limit", async (context)
 });
 
 it('syncs the parent of an existing directory, which a crashed process may have created', async () => {
-  const path = await mkdtemp(join(tmpdir(), 'quorate-'));
-  onTestFinished(() => rm(path, { recursive: true }));
+  const path = await temporaryDirectory(onTestFinished);
   const sync = vi.spyOn(fs, 'fsync');
   onTestFinished(() => sync.mockRestore());
   vi.resetModules();

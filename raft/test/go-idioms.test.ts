@@ -1,8 +1,9 @@
 /** Go idioms that must port directly. The type checker verifies half of what these tests claim. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import {
   AppendEntriesRequest,
   type AppliedLog,
@@ -36,12 +37,6 @@ import { type DurableFSM, type TypedLog, type TypedStateMachine, typedFSM } from
 function startCluster(peers: number, bootstrap: boolean, makeFSMFunc = (): FSM => new MockFSM()) {
   const conf = { ...inmemConfig(), clock: newVirtualClock(), random: seededRandom(1) };
   return makeClusterCustom({ peers, bootstrap, conf, makeFSMFunc });
-}
-
-async function temporaryDirectory(): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-idioms-'));
-  onTestFinished(() => rm(directory, { recursive: true }));
-  return directory;
 }
 
 const stateless = { snapshot: () => ({ persist() {}, release() {} }), restore() {} };
@@ -129,7 +124,7 @@ describe('literals', () => {
   });
 
   it.each([newLMDBStore, newWALStore])('opens a store from a plain path (%#)', async (open) => {
-    const path = await temporaryDirectory();
+    const path = await temporaryDirectory(onTestFinished);
     const first = await open(path);
     await first.storeLog(newLog({ index: 1, term: 1 }));
     await first.close();
@@ -139,7 +134,7 @@ describe('literals', () => {
   });
 
   it("reads peers.json through the package's root", async () => {
-    const path = join(await temporaryDirectory(), 'peers.json');
+    const path = join(await temporaryDirectory(onTestFinished), 'peers.json');
     await writeFile(path, '["a:1"]');
     expect((await readPeersJSON(path)).servers).toMatchObject([{ address: 'a:1' }]);
   });

@@ -1,7 +1,7 @@
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import type { FileSystem, ReadableFile, WritableFile } from '../../internal/files/file-system.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
@@ -11,17 +11,10 @@ import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
 import { FileSnapshotStore } from './file-snapshot-store.ts';
 import { newFileSnapshotStoreWithLogger } from './new-file-snapshot-store.ts';
 
-let root = '';
 let base = '';
-let testNumber = 0;
-beforeAll(async () => {
-  root = await mkdtemp(join(tmpdir(), 'quorate-sink-'));
+beforeEach(async ({ onTestFinished }) => {
+  base = join(await temporaryDirectory(onTestFinished), 'base');
 });
-beforeEach(() => {
-  testNumber += 1;
-  base = join(root, String(testNumber));
-});
-afterAll(() => rm(root, { recursive: true }));
 
 /** Wraps the real file system to record calls, count open handles and inject failures. */
 class WatchedFileSystem implements FileSystem {
@@ -150,10 +143,7 @@ it('syncs files and directory, renames, syncs the parent, then reaps', async () 
 it('syncs the base directory after creating the snapshot directory', async () => {
   const disk = new WatchedFileSystem();
   await newStore(disk);
-  expect(disk.calls.slice(0, 2)).toEqual([
-    'makeDirectory snapshots',
-    `syncDirectory ${testNumber}`,
-  ]);
+  expect(disk.calls.slice(0, 2)).toEqual(['makeDirectory snapshots', 'syncDirectory base']);
 });
 
 it('leaves a complete snapshot or none, whichever call fails', async () => {
@@ -166,7 +156,7 @@ it('leaves a complete snapshot or none, whichever call fails', async () => {
   expect(calls).toBeGreaterThan(15);
   let failures = 0;
   for (let nth = 0; nth < calls; nth += 1) {
-    base = join(root, `${testNumber}-${nth}`);
+    base = join(base, '..', String(nth));
     const disk = new WatchedFileSystem();
     const store = await newStore(disk);
     await takeSnapshot(store, 10);

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { writesAsHclog } from '../../internal/log/hclog.ts';
@@ -19,17 +19,10 @@ import {
 import { FileSnapshotStore } from './file-snapshot-store.ts';
 import { newFileSnapshotStore, newFileSnapshotStoreWithLogger } from './new-file-snapshot-store.ts';
 
-let root = '';
 let base = '';
-let testNumber = 0;
-beforeAll(async () => {
-  root = await mkdtemp(join(tmpdir(), 'quorate-snapshots-'));
+beforeEach(async ({ onTestFinished }) => {
+  base = join(await temporaryDirectory(onTestFinished), 'base');
 });
-beforeEach(() => {
-  testNumber += 1;
-  base = join(root, String(testNumber));
-});
-afterAll(() => rm(root, { recursive: true }));
 
 const configuration = new Configuration([{ suffrage: 0, id: 'a', address: '127.0.0.1:7001' }]);
 

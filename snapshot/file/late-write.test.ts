@@ -1,9 +1,9 @@
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { defaultConfig, type FSM, newRaft, silentLogger } from '../../index.ts';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { newInmemStore } from '../../store/index.ts';
@@ -12,8 +12,7 @@ import { newFileSnapshotStore } from '../index.ts';
 
 /** A sole voter whose `persist` awaits its header, and leaves the rest to `writeRest`. */
 async function newServer(retain: number) {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-late-write-'));
-  onTestFinished(() => rm(directory, { recursive: true }));
+  const directory = await temporaryDirectory(onTestFinished);
   const store = newInmemStore();
   let rows: string[] = [];
   const hooks = {

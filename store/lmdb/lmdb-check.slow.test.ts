@@ -1,10 +1,13 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bundleProgram } from '../../dev/fixtures/bundled-program.ts';
-import { makeClaimedDirectory, pageBytesOf } from '../../dev/fixtures/real-world.ts';
+import {
+  makeClaimedDirectory,
+  pageBytesOf,
+  temporaryDirectory,
+} from '../../dev/fixtures/real-world.ts';
 import { randomInteger, seededRandom } from '../../internal/random.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { LogType } from '../../raft/ports/log.ts';
@@ -17,14 +20,10 @@ const PROGRAM = `
 import { newLMDBStore } from './store/lmdb/index.ts';
 for (const path of process.argv.slice(2)) {
   try {
-    const store = await newLMDBStore({ path });
-    try {
+    await using store = await newLMDBStore({ path });
       for (let i = store.firstIndex(); i <= store.lastIndex(); i += 1) store.getLog(i);
       await store.deleteRange(store.firstIndex(), store.firstIndex() + 500);
       console.log('whole');
-    } finally {
-      await store.close();
-    }
   } catch (error) {
     console.log(error.code);
   }
@@ -33,7 +32,7 @@ for (const path of process.argv.slice(2)) {
 const SEED = 5;
 const random = seededRandom(SEED);
 
-let directory = '';
+const directory = await temporaryDirectory(afterAll);
 let pageBytes = 0;
 const program = await bundleProgram(PROGRAM);
 /** Copies of a store's data file, taken at intervals while the log was being written. */
@@ -54,7 +53,6 @@ async function appendAndCompact(store: LMDBStore): Promise<void> {
 }
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'quorate-check-'));
   const path = join(directory, 'source');
   const store = await newLMDBStore({ path });
   for (let step = 0; step < 300; step += 1) {
@@ -64,7 +62,6 @@ beforeAll(async () => {
   await store.close();
   pageBytes = await pageBytesOf(join(path, 'data.mdb'));
 });
-afterAll(() => rm(directory, { recursive: true }));
 
 async function check(path: string): Promise<void> {
   const file = await PageReader.open(path);

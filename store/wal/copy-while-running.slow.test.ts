@@ -1,14 +1,14 @@
-import { cp, mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { cp, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { type Log, LogType } from '../../raft/ports/log.ts';
 import { newWALStore, type WALStore } from './index.ts';
 
 const VERSIONS = 4;
 
-let directory = '';
+const directory = await temporaryDirectory(afterAll);
 /** Every entry ever written to the store. */
 const written = new Set<string>();
 const nameOf = ({ index, term }: Log): string => `${index}@${term}`;
@@ -35,7 +35,6 @@ async function simulateTerm(store: WALStore, term: number): Promise<void> {
 }
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'quorate-wal-copy-'));
   const path = join(directory, 'store');
   const store = await newWALStore({ path, segmentBytes: 2 ** 20 });
   for (let version = 0; version < VERSIONS; version += 1) {
@@ -44,7 +43,6 @@ beforeAll(async () => {
   }
   await store.close();
 });
-afterAll(() => rm(directory, { recursive: true }));
 
 /** Opens a copy and reads every entry. Returns 'whole', or the error code on failure. */
 async function verifyCopy(path: string): Promise<string> {

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { until } from '../../dev/fixtures/real-world.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import {
   AppendEntriesRequest,
   bootstrapCluster,
@@ -105,7 +105,7 @@ it('replicates over MessagePorts even if a large snapshot transfer loses a messa
   // A server campaigns immediately on TimeoutNow from its current leader.
   await b.transport.appendEntries('a', 'at-a', new AppendEntriesRequest({ rpcHeader, term: 1 }));
   await b.transport.timeoutNow('a', 'at-a', new TimeoutNowRequest({ rpcHeader }));
-  await until(() => a.raft.state() === RaftState.Leader);
+  await waitFor('a leader', () => a.raft.state() === RaftState.Leader);
 
   const commands = Array.from({ length: 24 }, (_, i) => new Uint8Array(1 << 20).fill(i));
   for (const command of commands) await a.raft.apply(command);
@@ -122,8 +122,10 @@ it('replicates over MessagePorts even if a large snapshot transfer loses a messa
   expect(Buffer.compare(Buffer.concat(c.fsm.logs()), Buffer.concat(commands))).toBe(0);
 
   await a.raft.shutdown({ transferLeadership: false });
-  await until(() => [b, c].some(({ raft }) => raft.state() === RaftState.Leader));
+  await waitFor('a leader', () => [b, c].some(({ raft }) => raft.state() === RaftState.Leader));
   const leader = b.raft.state() === RaftState.Leader ? b : c;
   await leader.raft.apply(utf8('and on'));
-  await until(() => [b, c].every(({ fsm }) => fsm.logs().length === commands.length + 1));
+  await waitFor('the commands', () =>
+    [b, c].every(({ fsm }) => fsm.logs().length === commands.length + 1),
+  );
 });

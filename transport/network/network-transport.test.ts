@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { GENEROUS_MS, until } from '../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import {
   ErrPipelineReplicationNotSupported,
@@ -95,7 +96,7 @@ describe('NetworkTransport connections', () => {
     const server = await newTransport();
     await fillPool(caller, server);
     await server.close();
-    await until(() => caller.pooledConnections(server.localAddr()) === 0);
+    await waitFor('an empty pool', () => caller.pooledConnections(server.localAddr()) === 0);
   });
 
   it('dials the address returned by a sync or async address provider', async () => {
@@ -191,7 +192,10 @@ describe('NetworkTransport pipeline', () => {
         );
         if (failure !== null) break;
       }
-      await until(() => errors.some((error) => error !== null) || errors.length === 100);
+      await waitFor(
+        'an error',
+        () => errors.some((error) => error !== null) || errors.length === 100,
+      );
       expect(errors.some((error) => error !== null)).toBe(isClosing);
       await pipeline.close();
       await server.close();
@@ -239,7 +243,7 @@ describe('NetworkTransport pipeline', () => {
     const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
     await pipeline.appendEntries(request);
     const stuck = pipeline.appendEntries(request);
-    await until(() => clock.delays.length >= 2);
+    await waitFor('the next delay', () => clock.delays.length >= 2);
     clock.advance(GENEROUS_MS);
     await expect(stuck).rejects.toMatchObject({ code: 'ERR_TRANSPORT_TIMEOUT' });
     await pipeline.close();
@@ -370,7 +374,7 @@ describe('NetworkTransport.close', () => {
       caller.appendEntries('id', server.localAddr(), request),
     );
     const outcomes = Promise.allSettled(calls);
-    await until(() => server.consumer().length === 64);
+    await waitFor('a full queue', () => server.consumer().length === 64);
     await server.close();
     for (const outcome of await outcomes) expect(outcome.status).toBe('rejected');
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { until } from '../../dev/fixtures/real-world.ts';
 import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import { Channel } from '../../internal/channel.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
@@ -32,7 +32,7 @@ describe('accept loop', () => {
     });
     for (let i = 0; i < 11; i += 1) {
       await attempts.receive();
-      await until(() => clock.delays.length === i + 1);
+      await waitFor('the next delay', () => clock.delays.length === i + 1);
       clock.advance(1000);
     }
     expect(clock.delays).toEqual([5, 10, 20, 40, 80, 160, 320, 640, 1000, 1000, 1000]);
@@ -69,7 +69,7 @@ describe('accept loop', () => {
       clock,
     });
     for (let i = 1; i <= 6; i += 1) {
-      await until(() => clock.delays.length === i);
+      await waitFor('the next delay', () => clock.delays.length === i);
       clock.advance(1000);
     }
     expect(clock.delays).toEqual([5, 10, 20, 5, 10, 20]);
@@ -87,7 +87,7 @@ describe('accept loop', () => {
     const dial = () => Promise.reject(new Error('no'));
     const layer: StreamLayer = { accept, addr: () => 'nowhere:1', close: async () => {}, dial };
     const transport = newNetworkTransport(layer, 1, 1, { write: (line) => lines.push(line) });
-    await until(() => lines.length > 0);
+    await waitFor('a log line', () => lines.length > 0);
     await transport.close();
     const [timestamp, ...rest] = (lines[0] ?? '').split(' ');
     expect(timestamp).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/);

@@ -3,10 +3,11 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
-import { GENEROUS_MS, until } from '../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { PermissiveCA } from '../../dev/fixtures/transport/malformed-certificates.ts';
 import { rsa4096Chain, slowChain } from '../../dev/fixtures/transport/rsa-chains.ts';
 import { Receiver } from '../../dev/fixtures/transport/stream.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import { MAX_HANDSHAKE_BYTES } from './handshake-gate.ts';
 import { splitHostPort } from './socket-address.ts';
 import { MAX_HANDSHAKES, newTLSStreamLayer, type TLSOptions } from './tls-stream-layer.ts';
@@ -107,7 +108,7 @@ it('logs the TLS error, not the hang-up or the size, if a client does not speak 
   for (const size of [6, 2 * MAX_HANDSHAKE_BYTES]) {
     await waitForClose(net.connect(target).end(Buffer.alloc(size, 9)));
   }
-  await until(() => refusals().length === 2);
+  await waitFor('both refusals', () => refusals().length === 2);
   expect(refusals()).toEqual([expect.stringContaining('tls: '), expect.stringContaining('tls: ')]);
 });
 
@@ -122,7 +123,7 @@ it.runIf(hasSecondAddress)("keeps a member's handshake while another host floods
     void waitForClose(socket).then(() => (closed += 1));
     await once(socket, 'connect');
   }
-  await until(() => closed >= 11);
+  await waitFor('closed connections', () => closed >= 11);
   expect(refusals()[0]).toContain('too many TLS handshakes in progress');
   far.pipe(near);
   (await layer.accept()).destroy();

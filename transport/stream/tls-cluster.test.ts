@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
-import { until } from '../../dev/fixtures/real-world.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import {
   AppendEntriesRequest,
   bootstrapCluster,
@@ -114,7 +114,7 @@ it('elects a leader and replicates over TLS while rejecting an untrusted client'
     new AppendEntriesRequest({ rpcHeader, term: 1 }),
   );
   await second.transport.timeoutNow('a', address, new TimeoutNowRequest({ rpcHeader }));
-  await until(() => leader.state() === RaftState.Leader);
+  await waitFor('a leader', () => leader.state() === RaftState.Leader);
 
   // This client trusts the cluster's CA, but the cluster does not trust the client's CA.
   const credentials = await untrustedCA.member({ names: [SERVER_NAME] });
@@ -124,7 +124,7 @@ it('elects a leader and replicates over TLS while rejecting an untrusted client'
 
   for (const word of words) expect(await leader.apply(utf8(word)).error()).toBeNull();
   const applied = () => nodes.slice(0, 3).map((node) => node.applied);
-  await until(() => applied().every(({ length }) => length === words.length));
+  await waitFor('the commands', () => applied().every(({ length }) => length === words.length));
   expect(applied()).toEqual([words, words, words]);
   for (const raft of rafts) expect(raft.currentTerm()).toBe(2);
   expect(first.refused).toEqual([expect.stringContaining('SELF_SIGNED_CERT_IN_CHAIN')]);

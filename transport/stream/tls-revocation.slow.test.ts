@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
-import { until } from '../../dev/fixtures/real-world.ts';
 import { ListFSM } from '../../dev/fixtures/runtime.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import {
   AppendEntriesRequest,
   bootstrapCluster,
@@ -62,9 +62,11 @@ it('disconnects a revoked Raft node, and keeps the leader and its term', async (
   const rpcHeader = { protocolVersion: 3, id: utf8('b'), addr: utf8(b.address) };
   await b.transport.appendEntries('a', a.address, new AppendEntriesRequest({ rpcHeader, term: 1 }));
   await b.transport.timeoutNow('a', a.address, new TimeoutNowRequest({ rpcHeader }));
-  await until(() => leader.state() === RaftState.Leader);
+  await waitFor('a leader', () => leader.state() === RaftState.Leader);
   await leader.apply(utf8('before'));
-  await until(() => [follower, revoked].every((raft) => raft.lastIndex() === leader.lastIndex()));
+  await waitFor('the followers', () =>
+    [follower, revoked].every((raft) => raft.lastIndex() === leader.lastIndex()),
+  );
   const probe = () => c.transport.appendEntries('a', a.address, probeRequest());
   await probe();
 

@@ -3,7 +3,8 @@ import process from 'node:process';
 import tls from 'node:tls';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
-import { GENEROUS_MS, until } from '../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
 import type { NetworkTransport } from '../network/network-transport.ts';
@@ -97,7 +98,7 @@ function countReceivedBytes(socket: net.Socket): Promise<number> {
 
 /** Waits for the log line about a rejected peer and returns its error. */
 async function loggedRejection(lines: readonly [string, LogFields][]): Promise<string> {
-  await until(() => lines.length > 0);
+  await waitFor('a log line', () => lines.length > 0);
   const [text, fields] = lines[0] ?? expect.fail('no line');
   expect(text).toBe('refused connection');
   expect(fields['remote-address']).toMatch(/^127\.0\.0\.1:\d+$/);
@@ -341,7 +342,7 @@ describe('TLS client verification', () => {
       socket.resume();
     }
     await call(caller.transport, server.transport);
-    await until(() => stalledSockets.size <= MAX_HANDSHAKES);
+    await waitFor('closed connections', () => stalledSockets.size <= MAX_HANDSHAKES);
     for (const socket of stalledSockets) socket.destroy();
   });
 
@@ -438,12 +439,12 @@ describe('TLSStreamLayer.close', () => {
   it('leaks no sockets', async () => {
     const nothingOpen = () =>
       !process.getActiveResourcesInfo().some((name) => /^(TCP|TLS)/.test(name));
-    await until(nothingOpen);
+    await waitFor('closed connections', nothingOpen);
     const a = await newNode(member);
     const b = await newNode(member);
     await call(a.transport, b.transport);
     expect(nothingOpen()).toBe(false);
     await Promise.all([a.transport.close(), b.transport.close()]);
-    await until(nothingOpen);
+    await waitFor('closed connections', nothingOpen);
   });
 });

@@ -63,13 +63,9 @@ export async function checkState(
 
 /** True if a snapshot directory holds a checkpoint, whose data lives in a database. */
 export async function isStoredCheckpoint(directory: string): Promise<boolean> {
-  const file = await open(join(directory, 'state.bin'));
-  try {
-    const { buffer, bytesRead } = await file.read(new Uint8Array(CHECKPOINT_MAGIC.length));
-    return isCheckpoint(buffer.subarray(0, bytesRead));
-  } finally {
-    await file.close();
-  }
+  await using file = await open(join(directory, 'state.bin'));
+  const { buffer, bytesRead } = await file.read(new Uint8Array(CHECKPOINT_MAGIC.length));
+  return isCheckpoint(buffer.subarray(0, bytesRead));
 }
 
 /** Lists the snapshot names in a directory; empty if `directory` is `null`. */

@@ -9,8 +9,9 @@ import { quorate } from '../../../dev/fixtures/admin/admin-cluster.ts';
 import { TestCA } from '../../../dev/fixtures/certificates.ts';
 import { beforeFree } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
-import { GENEROUS_MS, temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { seeds } from '../../../dev/fixtures/tier.ts';
+import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import {
   defaultConfig,
   type FSM,
@@ -130,7 +131,7 @@ async function startCluster(context: TestContext, setup: Setup, seed: number) {
   const servers = [leader];
   const patient = { heartbeatTimeout: GENEROUS_MS, electionTimeout: GENEROUS_MS };
   await raft.bootstrapCluster({ servers: [{ id: 'a', address }] });
-  await until(() => raft.state() === RaftState.Leader);
+  await waitFor('a leader', () => raft.state() === RaftState.Leader);
   raft.reloadConfig({ ...raft.reloadableConfig(), ...patient });
   const nextCommands = commandSource(seed);
   let freedCount = 0;
@@ -165,7 +166,7 @@ async function startCluster(context: TestContext, setup: Setup, seed: number) {
       );
       let hasSettled = false;
       void Promise.allSettled([applied]).then(() => (hasSettled = true));
-      await until(() => hasSettled || errors.length > 0);
+      await waitFor('the outcome', () => hasSettled || errors.length > 0);
       expect(errors).toEqual([]);
       await applied;
       for (const { id, fsm } of servers)

@@ -25,12 +25,8 @@ async function withStore<T>(
   directory: string,
   work: (store: StableStore) => T,
 ): Promise<Awaited<T>> {
-  const store = await newWALStore({ path: join(directory, 'raft') });
-  try {
-    return await work(store);
-  } finally {
-    await store.close();
-  }
+  await using store = await newWALStore({ path: join(directory, 'raft') });
+  return await work(store);
 }
 
 const loadID = (store: StableStore) => loadOrCreateServerID(store, 'a');

@@ -8,7 +8,6 @@ import {
   type ScriptedAnswer,
 } from '../../../dev/fixtures/admin/admin-cluster.ts';
 import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger.ts';
-import { until } from '../../../dev/fixtures/real-world.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { errors, type Raft } from '../../../index.ts';
 import { CHANGE_MEMBERS } from '../../admin/requests/members.ts';
@@ -33,7 +32,9 @@ async function stopFollower(
 ): Promise<void> {
   const { raft } = cluster.server(await cluster.leader());
   await cluster.stop(id);
-  await until(() => raft.status().followers.every((one) => one.id !== id || one.failure !== null));
+  await waitFor('the failure', () =>
+    raft.status().followers.every((one) => one.id !== id || one.failure !== null),
+  );
 }
 
 describe('cluster changes on Raft nodes', () => {
@@ -132,7 +133,7 @@ describe('cluster changes on Raft nodes', () => {
     expect(formatMembers(cluster.server(leader).raft)).toBe('a b c');
     expect(await runWithReply(true, ...remove, other)).toMatch(/^0: /);
     await cluster.stop(follower);
-    await until(() => cluster.server(leader).raft.leader() === '');
+    await waitFor('the leader to step down', () => cluster.server(leader).raft.leader() === '');
     expect(await runWithReply(true, ...remove, follower)).toMatch(/^3: .*no leader was found/s);
   });
 
@@ -206,7 +207,7 @@ describe('cluster changes on Raft nodes', () => {
     expect(await runWithReply(true, 'members', 'remove', b, 'c')).toMatch(refusal);
     expect(await runWithReply(true, 'transfer', b)).toMatch(refusal);
     await cluster.server('a').raft.apply(Uint8Array.of(1));
-    await until(() => cluster.server('b').fsm.applied.length > 0);
+    await waitFor('the commands', () => cluster.server('b').fsm.applied.length > 0);
     expect(await runWithReply(true, 'snapshot', b)).toMatch(/^0: .*b has a snapshot/s);
     const file = `${cluster.directories.b}.tar.gz`;
     const backup = await runWithReply(true, 'backup', b, file);

@@ -25,25 +25,21 @@ function startMembers(): Promise<ProcessCluster> {
 
 /** Compares `cluster.apply`, on the leader and on a follower, with `raft.apply`. */
 export async function measureWrites(plan: Plan): Promise<object[]> {
-  const cluster = await startMembers();
-  try {
-    const leader = await cluster.leader();
-    const side = (name: string, id: string, op: string): Side => ({
-      name,
-      pids: cluster.processes.map(({ pid }) => pid),
-      write: (load, seconds) => cluster.request(id, op, { ...load, seconds, mode: 'write' }),
-    });
-    const sides = [
-      side('raft.apply', leader, 'bench'),
-      side('cluster.apply on the leader', leader, 'clusterBench'),
-      side('cluster.apply on a follower', pickFollower(cluster, leader), 'clusterBench'),
-    ];
-    const rows = await sideBySide(sides, plan);
-    check((await countElections(cluster)) === 0, 'the leader changed');
-    return rows;
-  } finally {
-    await cluster.close();
-  }
+  await using cluster = await startMembers();
+  const leader = await cluster.leader();
+  const side = (name: string, id: string, op: string): Side => ({
+    name,
+    pids: cluster.processes.map(({ pid }) => pid),
+    write: (load, seconds) => cluster.request(id, op, { ...load, seconds, mode: 'write' }),
+  });
+  const sides = [
+    side('raft.apply', leader, 'bench'),
+    side('cluster.apply on the leader', leader, 'clusterBench'),
+    side('cluster.apply on a follower', pickFollower(cluster, leader), 'clusterBench'),
+  ];
+  const rows = await sideBySide(sides, plan);
+  check((await countElections(cluster)) === 0, 'the leader changed');
+  return rows;
 }
 
 /**
@@ -51,66 +47,58 @@ export async function measureWrites(plan: Plan): Promise<object[]> {
  * `node:http`. Throws if a call costs more CPU than a write, or is not twice as fast as HTTP.
  */
 export async function measureCalls(plan: Plan): Promise<object[]> {
-  const cluster = await startMembers();
-  try {
-    const leader = await cluster.leader();
-    const port = numberField(await cluster.request(leader, 'serveBeats', {}), 'port');
-    const side = (name: string, op: string): Side => ({
-      name,
-      pids: cluster.processes.map(({ pid }) => pid),
-      write: (load, seconds) =>
-        cluster.request(pickFollower(cluster, leader), op, { ...load, seconds, port }),
-    });
-    const sides = [
-      side('cluster.apply', 'clusterBench'),
-      side('node:http', 'httpBench'),
-      side('cluster.call', 'callBench'),
-      side('cluster.call, using its signal', 'signalBench'),
-    ];
-    const rows = await sideBySide(sides, plan, [
-      { size: 100, concurrency: 64, warmUpWrites: 30_000 },
-    ]);
-    check((await countElections(cluster)) === 0, 'the leader changed');
-    const [write, http, ...calls] = rows;
-    const figures = JSON.stringify(rows);
-    for (const call of calls) {
-      check(
-        call['CPU µs/op'] <= (write?.['CPU µs/op'] ?? 0),
-        `a call costs more than a write: ${figures}`,
-      );
-      check(
-        call['ops/s'] >= 2 * (http?.['ops/s'] ?? 0),
-        `calls are not twice as fast as HTTP: ${figures}`,
-      );
-    }
-    return rows;
-  } finally {
-    await cluster.close();
+  await using cluster = await startMembers();
+  const leader = await cluster.leader();
+  const port = numberField(await cluster.request(leader, 'serveBeats', {}), 'port');
+  const side = (name: string, op: string): Side => ({
+    name,
+    pids: cluster.processes.map(({ pid }) => pid),
+    write: (load, seconds) =>
+      cluster.request(pickFollower(cluster, leader), op, { ...load, seconds, port }),
+  });
+  const sides = [
+    side('cluster.apply', 'clusterBench'),
+    side('node:http', 'httpBench'),
+    side('cluster.call', 'callBench'),
+    side('cluster.call, using its signal', 'signalBench'),
+  ];
+  const rows = await sideBySide(sides, plan, [
+    { size: 100, concurrency: 64, warmUpWrites: 30_000 },
+  ]);
+  check((await countElections(cluster)) === 0, 'the leader changed');
+  const [write, http, ...calls] = rows;
+  const figures = JSON.stringify(rows);
+  for (const call of calls) {
+    check(
+      call['CPU µs/op'] <= (write?.['CPU µs/op'] ?? 0),
+      `a call costs more than a write: ${figures}`,
+    );
+    check(
+      call['ops/s'] >= 2 * (http?.['ops/s'] ?? 0),
+      `calls are not twice as fast as HTTP: ${figures}`,
+    );
   }
+  return rows;
 }
 
 /** Offers a follower more and more writes. The peak memory must not grow with their number. */
 export async function measureOverload(): Promise<object[]> {
   const rows = [];
   for (const { size, offers } of OVERLOADS) {
-    const cluster = await startMembers();
-    try {
-      const leader = await cluster.leader();
-      const follower = pickFollower(cluster, leader);
-      const peakMB = async (id: string) =>
-        Math.round((await costOf(cluster.peer(id).pid)).peakBytes / 1e6);
-      for (const writes of offers) {
-        const reply = await cluster.request(follower, 'overload', {
-          size,
-          writes,
-          timeout: 10_000,
-        });
-        const { applied, 'not-applied': refused, unknown } = reply;
-        const peaks = { 'follower MB': await peakMB(follower), 'leader MB': await peakMB(leader) };
-        rows.push({ bytes: size, writes, applied, refused, unknown, ...peaks });
-      }
-    } finally {
-      await cluster.close();
+    await using cluster = await startMembers();
+    const leader = await cluster.leader();
+    const follower = pickFollower(cluster, leader);
+    const peakMB = async (id: string) =>
+      Math.round((await costOf(cluster.peer(id).pid)).peakBytes / 1e6);
+    for (const writes of offers) {
+      const reply = await cluster.request(follower, 'overload', {
+        size,
+        writes,
+        timeout: 10_000,
+      });
+      const { applied, 'not-applied': refused, unknown } = reply;
+      const peaks = { 'follower MB': await peakMB(follower), 'leader MB': await peakMB(leader) };
+      rows.push({ bytes: size, writes, applied, refused, unknown, ...peaks });
     }
   }
   return rows;

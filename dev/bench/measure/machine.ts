@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdtempDisposable, open } from 'node:fs/promises';
 import { cpus, release, tmpdir, totalmem } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
@@ -29,22 +29,17 @@ export async function measureFsync(
   mode: 'append' | 'overwrite',
   syncs: number,
 ): Promise<number> {
-  const directory = await mkdtemp(path.join(parent, 'quorate-fsync-'));
-  const file = await open(path.join(directory, 'file'), 'w');
-  try {
-    const times: number[] = [];
-    const block = new Uint8Array(BLOCK_BYTES);
-    for (let i = 0; i < syncs; i += 1) {
-      const startMs = performance.now();
-      await file.write(block, 0, BLOCK_BYTES, mode === 'append' ? i * BLOCK_BYTES : 0);
-      await file.datasync();
-      times.push(performance.now() - startMs);
-    }
-    return median(times);
-  } finally {
-    await file.close();
-    await rm(directory, { recursive: true });
+  await using directory = await mkdtempDisposable(path.join(parent, 'quorate-fsync-'));
+  await using file = await open(path.join(directory.path, 'file'), 'w');
+  const times: number[] = [];
+  const block = new Uint8Array(BLOCK_BYTES);
+  for (let i = 0; i < syncs; i += 1) {
+    const startMs = performance.now();
+    await file.write(block, 0, BLOCK_BYTES, mode === 'append' ? i * BLOCK_BYTES : 0);
+    await file.datasync();
+    times.push(performance.now() - startMs);
   }
+  return median(times);
 }
 
 /** Describes the host. fsync is measured in the temporary directory that the benchmarks use. */

@@ -20,20 +20,14 @@ function commands(): object[] {
 }
 
 async function resultOf(contender: NodeContender): Promise<string> {
-  const cluster = await startCluster(contender);
-  try {
-    const leader = await cluster.leader();
-    const { results } = await cluster.request(leader, 'applyMany', { cmds: commands() });
-    const responses = Array.isArray(results)
-      ? results.map(({ ok, response }) => [ok, response])
-      : [];
-    const { fold, count } = await cluster.waitForConvergence();
-    const { data } = await cluster.request(leader, 'dump');
-    const sorted = Object.entries(Object(data)).sort(([a], [b]) => (a < b ? -1 : 1));
-    return JSON.stringify([count, fold, responses, sorted]);
-  } finally {
-    await cluster.close();
-  }
+  await using cluster = await startCluster(contender);
+  const leader = await cluster.leader();
+  const { results } = await cluster.request(leader, 'applyMany', { cmds: commands() });
+  const responses = Array.isArray(results) ? results.map(({ ok, response }) => [ok, response]) : [];
+  const { fold, count } = await cluster.waitForConvergence();
+  const { data } = await cluster.request(leader, 'dump');
+  const sorted = Object.entries(Object(data)).sort(([a], [b]) => (a < b ? -1 : 1));
+  return JSON.stringify([count, fold, responses, sorted]);
 }
 
 /** Checks that quorate and Go compute the same results. @throws Error if they differ */

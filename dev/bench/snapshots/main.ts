@@ -3,7 +3,7 @@
  * in a new process, and needs Linux: `npm run bench:snapshots -- [--objects N] [--rounds N]`.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -49,10 +49,6 @@ if (childMethod === undefined) {
     return `${options.objects} objects on Node ${process.version}`;
   });
 } else {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-snapshots-'));
-  try {
-    console.log(JSON.stringify(await measureSnapshot(childMethod, options.objects, directory)));
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'quorate-snapshots-'));
+  console.log(JSON.stringify(await measureSnapshot(childMethod, options.objects, directory.path)));
 }

@@ -2,8 +2,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitFor } from '../../processes/cluster/wait.ts';
 import { PANICKED } from './driver.ts';
-import { existsInGo, quietPeriod, type Script, until } from './script.ts';
+import { existsInGo, quietPeriod, type Script } from './script.ts';
 
 const MIB = 1024 * 1024;
 const STOPPED = 'the node stopped, and raft.fatal reports:';
@@ -268,7 +269,8 @@ export const DIFFERENCE_SCRIPTS = {
         if (bound === null || typeof bound === 'string') throw new Error('expected a TCP port');
         await driver.call({ op: 'fillPipeline', address: `127.0.0.1:${bound.port}` });
         const calls = () => driver.call({ op: 'pipelineCalls' });
-        await until(calls, (count) => Number(count) >= (driver.implementation === 'go' ? 2 : 32));
+        const capacity = driver.implementation === 'go' ? 2 : 32;
+        await waitFor('a full pipeline', async () => Number(await calls()) >= capacity);
         await quietPeriod();
         return { blockedAtCall: await calls() };
       } finally {
@@ -348,10 +350,12 @@ export const DIFFERENCE_SCRIPTS = {
     async run(s) {
       await s.cluster(['a']);
       await s.must('a', 'addNonvoter', { server: 'b', unchecked: true });
-      const log = await until(
-        async () => String(await s.call('a', 'readLog')),
-        (text) => text.includes('failed to heartbeat') && text.includes('failed to appendEntries'),
-      );
+      const log = await waitFor('both failures', async () => {
+        const text = String(await s.call('a', 'readLog'));
+        return (
+          text.includes('failed to heartbeat') && text.includes('failed to appendEntries') && text
+        );
+      });
       const lines = log.replace(/^\d{4}-\S+ /gm, 'TIME ').split('\n');
       const indexOf = (message: string) => lines.findIndex((line) => line.includes(message));
       const election = lines.slice(0, indexOf('entering leader state') + 1);

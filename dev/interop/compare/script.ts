@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitFor } from '../../processes/cluster/wait.ts';
 import { type Driver, type NodeRequest, type NodeView, PANICKED } from './driver.ts';
 
 /** Named results of a script. */
@@ -21,22 +22,6 @@ interface Difference {
 }
 
 type Arguments = Omit<NodeRequest, 'op' | 'node'>;
-
-const POLL_INTERVAL_MS = 20;
-const WAIT_LIMIT_MS = 60_000;
-
-/** Polls until `accept` returns true, and returns the accepted value. */
-export async function until<T>(read: () => Promise<T>, accept: (value: T) => boolean): Promise<T> {
-  const deadlineMs = performance.now() + WAIT_LIMIT_MS;
-  for (;;) {
-    const value = await read();
-    if (accept(value)) return value;
-    if (performance.now() > deadlineMs) {
-      throw new Error(`timed out waiting for ${accept}; last value: ${JSON.stringify(value)}`);
-    }
-    await sleep(POLL_INTERVAL_MS);
-  }
-}
 
 /** Gives something that must not happen time to happen. A slow machine cannot fail this wait. */
 export function quietPeriod(): Promise<void> {
@@ -74,19 +59,20 @@ export class Session {
 
   /** Returns a view of the node once it satisfies `accept`. */
   view(node: string, accept: (view: NodeView) => boolean = () => true): Promise<NodeView> {
-    return until(async () => {
+    return waitFor(`${node} to satisfy ${accept}`, async () => {
       const view = await this.call(node, 'inspect');
       if (!isNodeView(view)) throw new Error(`cannot inspect ${node}: ${view}`);
+      if (!accept(view)) throw new Error(`its view is ${JSON.stringify(view)}`);
       return view;
-    }, accept);
+    });
   }
 
   /** Waits for the node or its process to stop, and says which of them did. */
   async fate(node: string): Promise<string> {
-    const view = await until(
-      () => this.call(node, 'inspect'),
-      (view) => !isNodeView(view) || view.state === 'Shutdown',
-    );
+    const { view } = await waitFor(`${node} to stop`, async () => {
+      const view = await this.call(node, 'inspect');
+      return (!isNodeView(view) || view.state === 'Shutdown') && { view };
+    });
     if (!isNodeView(view)) return PANICKED;
     const cause = /injected failure|the FSM failed/.exec(view.fatal ?? '')?.[0];
     return `the node stopped, and raft.fatal reports: ${cause ?? view.fatal}`;

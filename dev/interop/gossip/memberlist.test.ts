@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { median } from '../../bench/statistics.ts';
 import { isLong } from '../../fixtures/tier.ts';
 import { killChildren } from '../../processes/cluster/program.ts';
-import { median } from './median.ts';
 import {
   type ClusterOptions,
   type GossipProcess,

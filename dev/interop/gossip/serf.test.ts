@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { median } from '../../bench/statistics.ts';
 import { isLong } from '../../fixtures/tier.ts';
 import { killChildren } from '../../processes/cluster/program.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
-import { median } from './median.ts';
 import {
   type GossipProcess,
   startMember,

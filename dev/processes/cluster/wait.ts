@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const INTERVAL_MS = 20;
+const MAX_INTERVAL_MS = 20;
 
 /** Includes the cause, without which `fetch failed` is uninformative. */
 function messageOf(error: unknown): string {
@@ -11,12 +11,12 @@ function messageOf(error: unknown): string {
 /** Polls until the result is neither `undefined` nor `false`. @throws Error on timeout */
 export async function waitFor<T>(
   what: string,
-  poll: () => Promise<T | undefined | false>,
+  poll: () => Promise<T | undefined | false> | T | undefined | false,
   timeoutMs = 120_000,
 ): Promise<T> {
   const deadlineMs = performance.now() + timeoutMs;
   let problem = '';
-  for (;;) {
+  for (let intervalMs = 1; ; intervalMs = Math.min(2 * intervalMs, MAX_INTERVAL_MS)) {
     try {
       const found = await poll();
       if (found !== undefined && found !== false) return found;
@@ -26,6 +26,6 @@ export async function waitFor<T>(
     }
     if (performance.now() > deadlineMs)
       throw new Error(`timed out after ${timeoutMs} ms waiting for ${what}${problem}`);
-    await sleep(INTERVAL_MS);
+    await sleep(intervalMs);
   }
 }

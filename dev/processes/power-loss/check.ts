@@ -100,19 +100,15 @@ export async function checkDisk(
 ): Promise<void> {
   const { isGood, lines } = await verify(directory);
   check(isGood, lines.join('; '));
-  const store = await openStore(storeName, directory);
-  try {
-    const snaps = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
-    const newest = (await snaps.list())[0];
-    const covered = newest?.index ?? 0;
-    check(covered >= acknowledged.snapshotIndex, `snapshot ${acknowledged.snapshotIndex} is lost`);
-    await checkEntries(store, acknowledged, covered);
-    checkHardState(store, acknowledged);
-    const indexes = [...acknowledged.entries.keys()].filter(
-      (index) => index < acknowledged.replacedFrom,
-    );
-    await checkStartup(directory, store, Math.max(acknowledged.snapshotIndex, ...indexes));
-  } finally {
-    await store.close();
-  }
+  await using store = await openStore(storeName, directory);
+  const snaps = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
+  const newest = (await snaps.list())[0];
+  const covered = newest?.index ?? 0;
+  check(covered >= acknowledged.snapshotIndex, `snapshot ${acknowledged.snapshotIndex} is lost`);
+  await checkEntries(store, acknowledged, covered);
+  checkHardState(store, acknowledged);
+  const indexes = [...acknowledged.entries.keys()].filter(
+    (index) => index < acknowledged.replacedFrom,
+  );
+  await checkStartup(directory, store, Math.max(acknowledged.snapshotIndex, ...indexes));
 }

@@ -1,14 +1,13 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
 import net from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import tls from 'node:tls';
-import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { afterAll, afterEach, expect, it } from 'vitest';
 import { bundleProgram } from '../../fixtures/bundled-program.ts';
 import { TestCA } from '../../fixtures/certificates.ts';
+import { temporaryDirectory } from '../../fixtures/real-world.ts';
 import { freeAddress } from '../cluster/ports.ts';
 
 const OPEN_FILES = 100;
@@ -91,18 +90,14 @@ process.exit();
 `;
 
 const program = await bundleProgram(PROGRAM);
-let directory = '';
+const directory = await temporaryDirectory(afterAll);
 const running = new Set<ChildProcess>();
 const floodSockets: net.Socket[] = [];
 
-beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'quorate-files-'));
-});
 afterEach(async () => {
   for (const socket of floodSockets.splice(0)) socket.destroy();
   for (const child of running) await kill(child);
 });
-afterAll(() => rm(directory, { recursive: true }));
 
 async function kill(child: ChildProcess): Promise<void> {
   const closed = once(child, 'close');

@@ -5,7 +5,8 @@
 import { startReplica } from 'quorate/replica';
 import { newInmemTransport } from 'quorate/transport';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { GENEROUS_MS, until } from '../../fixtures/real-world.ts';
+import { GENEROUS_MS } from '../../fixtures/real-world.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
 import { newMachines, type Settings, startRaftNode } from '../service/service.ts';
 
 /** The journal entries. A snapshot is taken between the two. */
@@ -38,7 +39,7 @@ const baseOptions = { id: 'a', peers: { a: '127.0.0.1:7400' }, config };
 export async function openRaftNode(data: string, store: 'wal' | 'lmdb') {
   const [, transport] = newInmemTransport(baseOptions.peers.a);
   const node = await startRaftNode({ ...baseOptions, data, store, transport });
-  await until(() => node.raft.leader() !== '' || node.raft.fatal !== null);
+  await waitFor('a leader', () => node.raft.leader() !== '' || node.raft.fatal !== null);
   await node.raft.barrier(GENEROUS_MS);
   return node;
 }

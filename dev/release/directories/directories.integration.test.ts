@@ -6,7 +6,8 @@ import { createGunzip } from 'node:zlib';
 import { unpackTar } from 'modern-tar/fs';
 import { restoreReplica } from 'quorate/replica';
 import { describe, expect, it, type TestContext } from 'vitest';
-import { temporaryDirectory, until } from '../../fixtures/real-world.ts';
+import { temporaryDirectory } from '../../fixtures/real-world.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
 import { ROOT } from '../../root.ts';
 import { RELEASES } from '../history.ts';
 import { LINES, LONG_KEY, openRaftNode, openReplica, VALUE } from './content.ts';
@@ -45,7 +46,7 @@ async function checkReplica(data: string, written: readonly string[], hasLocks: 
     expect([map.get(-1.5), map.get(LONG_KEY), map.has('deleted')]).toEqual([last, last, false]);
     await writer.apply({ set: ['new', 1] });
     expect(map.revision('new')).toBeGreaterThan(map.revision(LONG_KEY));
-    await until(() => map.list({ prefix: 'ends ' }).length === 0);
+    await waitFor('expiry', () => map.list({ prefix: 'ends ' }).length === 0);
     expect(map.list({ prefix: 'value ' })).toHaveLength(written.length);
   }
   await replica.raft?.snapshot();

@@ -1,6 +1,6 @@
 /** Writes the fixtures for the version in package.json. Run with `npm run release:fixtures`. */
 import { createWriteStream } from 'node:fs';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -54,19 +54,15 @@ const { version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'
 if (git(['tag', '--list', `v${version}`]) !== '') {
   throw new Error(`version ${version} is already released: raise the version in package.json`);
 }
-const scratch = await mkdtemp(join(tmpdir(), 'quorate-'));
-try {
-  await writeRaftNode(join(scratch, 'wal'), 'wal');
-  await writeRaftNode(join(scratch, 'lmdb'), 'lmdb');
-  const backup = await writeReplica(join(scratch, 'replica'));
-  const folder = join(ROOT, RELEASES, version);
-  await mkdir(folder, { recursive: true });
-  await writeFile(join(folder, 'backup.tar.gz'), backup);
-  for (const name of ['wal', 'lmdb', 'replica']) {
-    const file = createWriteStream(join(folder, `${name}.tar.gz`));
-    await pipeline(packTar(join(scratch, name)), createGzip({ level: 9 }), file);
-  }
-  console.log(`wrote ${folder}`);
-} finally {
-  await rm(scratch, { recursive: true });
+await using scratch = await mkdtempDisposable(join(tmpdir(), 'quorate-'));
+await writeRaftNode(join(scratch.path, 'wal'), 'wal');
+await writeRaftNode(join(scratch.path, 'lmdb'), 'lmdb');
+const backup = await writeReplica(join(scratch.path, 'replica'));
+const folder = join(ROOT, RELEASES, version);
+await mkdir(folder, { recursive: true });
+await writeFile(join(folder, 'backup.tar.gz'), backup);
+for (const name of ['wal', 'lmdb', 'replica']) {
+  const file = createWriteStream(join(folder, `${name}.tar.gz`));
+  await pipeline(packTar(join(scratch.path, name)), createGzip({ level: 9 }), file);
 }
+console.log(`wrote ${folder}`);

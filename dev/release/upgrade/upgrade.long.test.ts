@@ -1,15 +1,14 @@
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { GENEROUS_MS } from '../../fixtures/real-world.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../fixtures/real-world.ts';
 import { killChildren } from '../../processes/cluster/program.ts';
 import { ROOT } from '../../root.ts';
 import { lastReleaseTag, RELEASES, UNTAGGED_RELEASE } from '../history.ts';
 import { buildRelease } from './build-release.ts';
 import { type Build, type State, UpgradeCluster } from './upgrade-cluster.ts';
 
-const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
+const directory = await temporaryDirectory(afterAll);
 const tag = lastReleaseTag();
 const current: Build = { name: 'the current build', root: ROOT };
 const commit = tag ?? UNTAGGED_RELEASE;
@@ -35,7 +34,6 @@ beforeAll(async () => {
   const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !/^[12]\.0\.0/.test(one));
   expect(versions, 'the last release has no tag: fetch the full history and tags').toHaveLength(1);
 });
-afterAll(() => rm(directory, { recursive: true, force: true }));
 
 const isJob = (line: string): boolean => line.startsWith('job ');
 

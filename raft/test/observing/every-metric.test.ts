@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -118,13 +118,11 @@ async function driveTransport({ meter }: TestMetricsSDK): Promise<void> {
 }
 
 async function driveStore({ meter }: TestMetricsSDK): Promise<void> {
-  const path = await mkdtemp(join(tmpdir(), 'quorate-metrics-'));
-  const store = await newWALStore({ path });
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'quorate-metrics-'));
+  await using store = await newWALStore(directory.path);
   newLogCache(8, store).useMeter(meter);
   await store.storeLogs([logOf(1, 1), logOf(2, 1)]);
   store.getLog(1);
-  await store.close();
-  await rm(path, { recursive: true });
 }
 
 const LABEL_VALUES = {

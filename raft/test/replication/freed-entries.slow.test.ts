@@ -2,7 +2,8 @@ import { describe, expect, it, type TestContext, vi } from 'vitest';
 import { TestCA } from '../../../dev/fixtures/certificates.ts';
 import { recordFreedSizes } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
-import { temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
+import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
+import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import {
   defaultConfig,
   type FSM,
@@ -127,19 +128,19 @@ async function catchUp(context: TestContext, [storeName, kind]: readonly string[
   const { raft } = leader;
   const applyAll = () => Promise.all(COMMANDS.map((command) => raft.apply(command)));
   await raft.bootstrapCluster({ servers: [{ id: 'a', address: leader.address }] });
-  await until(() => raft.state() === RaftState.Leader);
+  await waitFor('a leader', () => raft.state() === RaftState.Leader);
   await applyAll();
   // The next append drops the commands from memory.
   await raft.barrier();
   const joiners = [await start('b', newInmemStore()), await start('c', newInmemStore())];
   for (const { id, address, applied } of joiners) {
     await raft.addNonvoter(id, address);
-    await until(() => applied.length === COMMANDS.length);
+    await waitFor('the commands', () => applied.length === COMMANDS.length);
   }
   await applyAll();
   const expected = Buffer.concat([...COMMANDS, ...COMMANDS]);
   for (const { applied } of [leader, ...joiners]) {
-    await until(() => applied.length === 2 * COMMANDS.length);
+    await waitFor('the commands', () => applied.length === 2 * COMMANDS.length);
     expect(Buffer.concat(applied).equals(expected)).toBe(true);
   }
   const freed = freedSizes.filter((size) => size === COMMAND_BYTES);

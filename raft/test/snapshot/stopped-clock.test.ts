@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { addressOf, voters } from '../../../dev/fixtures/core.ts';
-import { until } from '../../../dev/fixtures/real-world.ts';
 import { ManualClock } from '../../../dev/fixtures/transport/manual-clock.ts';
+import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { defaultConfig, type FSM, newRaft, RaftState, silentLogger } from '../../../index.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
@@ -20,7 +20,7 @@ it('takes requested snapshots with an open sink although the clock does not adva
   const [store, snaps] = [newInmemStore(), newInmemSnapshotStore()];
   await using raft = await newRaft(config, fsm, store, store, snaps, transport);
   await raft.bootstrapCluster(configuration);
-  await until(() => {
+  await waitFor('a leader', () => {
     clock.advance(500);
     return raft.state() === RaftState.Leader;
   });

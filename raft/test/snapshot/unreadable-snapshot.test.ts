@@ -1,9 +1,8 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { voters } from '../../../dev/fixtures/core.ts';
-import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { setUp } from '../../../dev/fixtures/startup.ts';
 import {
   bootstrapCluster,
@@ -62,7 +61,7 @@ async function startService(directory: string) {
 }
 
 it('rejects a user restore of a malformed snapshot without changing state', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-unreadable-'));
+  const directory = await temporaryDirectory(onTestFinished);
   const service = await startService(directory);
   const { raft, machine, alone } = service;
   try {
@@ -81,12 +80,11 @@ it('rejects a user restore of a malformed snapshot without changing state', asyn
     expect(await typed(raft, machine).apply(1)).toBe(6);
   } finally {
     await raft.shutdown();
-    await rm(directory, { recursive: true });
   }
 });
 
 it('rejects a malformed snapshot from a non-member without stopping the node', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-non-member-'));
+  const directory = await temporaryDirectory(onTestFinished);
   const nonMember = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, silentLogger);
   const service = await startService(directory);
   const { raft, machine, address, alone, errors } = service;
@@ -122,31 +120,26 @@ it('rejects a malformed snapshot from a non-member without stopping the node', a
   } finally {
     await raft.shutdown();
     await nonMember.close();
-    await rm(directory, { recursive: true });
   }
 });
 
 it('refuses to start if the metadata of a required snapshot is corrupt', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-metadata-'));
-  try {
-    const [, trans] = newInmemTransport('a');
-    const snaps = await newFileSnapshotStore(directory, 2, silentLogger);
-    let newest = '';
-    for (const index of [5, 10]) {
-      const sink = await snaps.create(1, index, 2, voters('a'), 1, trans);
-      await sink.write(utf8('[]'));
-      await sink.close();
-      newest = sink.id();
-    }
-    expect((await setUp({ term: 2, snaps }).read()).snapshotIndex).toBe(10);
-    await writeFile(join(directory, 'snapshots', newest, 'meta.json'), '{');
-    await expect(setUp({ term: 2, snaps }).read()).rejects.toMatchObject({
-      code: 'ERR_STATE_CORRUPT',
-      message:
-        `snapshot ${newest} cannot be read, the previous snapshot ends at 5, and the log does not ` +
-        'have entry 10 of term 2: restore the snapshot files, or replace this server',
-    });
-  } finally {
-    await rm(directory, { recursive: true });
+  const directory = await temporaryDirectory(onTestFinished);
+  const [, trans] = newInmemTransport('a');
+  const snaps = await newFileSnapshotStore(directory, 2, silentLogger);
+  let newest = '';
+  for (const index of [5, 10]) {
+    const sink = await snaps.create(1, index, 2, voters('a'), 1, trans);
+    await sink.write(utf8('[]'));
+    await sink.close();
+    newest = sink.id();
   }
+  expect((await setUp({ term: 2, snaps }).read()).snapshotIndex).toBe(10);
+  await writeFile(join(directory, 'snapshots', newest, 'meta.json'), '{');
+  await expect(setUp({ term: 2, snaps }).read()).rejects.toMatchObject({
+    code: 'ERR_STATE_CORRUPT',
+    message:
+      `snapshot ${newest} cannot be read, the previous snapshot ends at 5, and the log does not ` +
+      'have entry 10 of term 2: restore the snapshot files, or replace this server',
+  });
 });

@@ -2,7 +2,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { GENEROUS_MS, temporaryDirectory, until } from '../../../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../../../dev/processes/cluster/ports.ts';
 import { waitFor } from '../../../../dev/processes/cluster/wait.ts';
 import { flipBit, recordTargets } from '../../../../dev/processes/faults/corruption.ts';
@@ -46,7 +46,7 @@ describe('a replica with a durableMap', () => {
     expect(() => map.size).toThrow(/is not open/);
     await start('a', map);
     expect(map.revision('stays')).toBe(revision);
-    await until(() => map.size === 1);
+    await waitFor('the key', () => map.size === 1);
     expect([...map.keys()]).toEqual(['stays']);
   });
 
@@ -82,7 +82,7 @@ describe('a replica with a durableMap', () => {
     const { start, dataOf, peers } = await cluster('a', 'b', 'c');
     const [a, b, c] = await Promise.all([start('a'), start('b', replicatedMap()), start('c')]);
     await a.replica.init(GENEROUS_MS);
-    await until(() => [a, b, c].every(({ replica }) => replica.ready));
+    await waitFor('readiness', () => [a, b, c].every(({ replica }) => replica.ready));
     for (const key of ['first', 'second']) await c.replica.apply({ set: [key, 'x'] }, GENEROUS_MS);
     await c.replica.close();
     const [target] = await recordTargets(dataOf('c'));
@@ -93,7 +93,7 @@ describe('a replica with a durableMap', () => {
     for (const { replica } of [a, b]) await replica.raft?.snapshot();
     await waitFor('a leader', () => resetReplica({ data: dataOf('c'), peers }));
     const { replica, map } = await start('c');
-    await until(() => replica.ready || !replica.live);
+    await waitFor('readiness', () => replica.ready || !replica.live);
     expect(map.list()).toEqual(b.map.list());
     expect(map.size).toBe(1);
     const stored = join(dataOf('c'), 'snapshots');
