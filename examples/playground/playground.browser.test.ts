@@ -33,6 +33,14 @@ function click(page: Tab['page'], selector: string): Promise<void> {
   });
 }
 
+/** Clicks under the pointer, as click number `clickCount` of a quick series. */
+async function clickAgain(page: Tab['page'], clickCount: number): Promise<void> {
+  // Puppeteer passes on `clickCount`, but does not declare it.
+  const options = { button: 'left', clickCount } as const;
+  await page.mouse.down(options);
+  await page.mouse.up(options);
+}
+
 function chooseFile(page: Tab['page'], name: string, text: string): Promise<void> {
   return page.evaluate(
     (file) => {
@@ -184,10 +192,7 @@ describe(`the playground in ${BROWSER}`, () => {
     const stop = await page.waitForSelector('.actions ::-p-text(Stop)');
     await stop?.hover();
     for (const clickCount of [1, 2]) {
-      // Puppeteer passes on `clickCount`, but does not declare it.
-      const click = { button: 'left', clickCount } as const;
-      await page.mouse.down(click);
-      await page.mouse.up(click);
+      await clickAgain(page, clickCount);
       await page.waitForSelector('.actions ::-p-text(Start with an empty disk)');
     }
     await page.locator('.actions ::-p-text(Write a value)').click({ count: 2 });
@@ -198,6 +203,60 @@ describe(`the playground in ${BROWSER}`, () => {
       .poll(() => page.url().match(/stop|start|wipe|write/g), { timeout: 60_000 })
       .toEqual(['stop', 'write', 'write']);
   });
+
+  it('counts every quick click on a toggle', async () => {
+    await using profile = await newProfile();
+    const page = await open(profile);
+    const writes = '.actions.cluster [aria-pressed]';
+    for (const [selector, labels] of [
+      ['.play', ['Play', 'Pause', 'Play']],
+      [writes, ['Client writes: off', 'Client writes: on', 'Client writes: off']],
+    ] as const) {
+      await page.hover(selector);
+      for (const [at, label] of labels.entries()) {
+        await clickAgain(page, at + 1);
+        await expect.poll(() => read(page, selector), { timeout: 60_000 }).toBe(label);
+      }
+    }
+    // Both clicks of each pair precede the next frame.
+    await click(page, '[data-server=n1]');
+    for (const selector of [writes, '.links button']) {
+      await page.waitForSelector(selector);
+      await page.$eval(selector, (button) => {
+        for (const _ of [1, 2]) button.dispatchEvent(new MouseEvent('click', { bubbles: true }));
+      });
+    }
+    const steps = async () => {
+      await click(page, 'header .tools button:last-child');
+      return page.url().match(/(?<=clients-)o[nf]+|cut|join/g);
+    };
+    await expect
+      .poll(steps, { timeout: 60_000 })
+      .toEqual(['on', 'off', 'on', 'off', 'on', 'off', 'cut', 'join']);
+  });
+
+  it('removes a stopped server', async () => {
+    await using profile = await newProfile();
+    const page = await open(profile);
+    await page.evaluate(`location.hash = 'seed=11&at=1100&steps=1000.stop.n3'`);
+    await page.locator('[data-server=n3].stopped').click();
+    await page.waitForSelector('.actions.server');
+    await page.select('footer select', REAL_TIME);
+    await click(page, '.actions ::-p-text(Remove)');
+    await page.waitForSelector('[data-server=n3]', { hidden: true });
+  });
+
+  it.each(['header ::-p-text(New run)', '[data-lesson=election]'])(
+    "drops the previous run's link after a click on %s",
+    async (selector) => {
+      await using profile = await newProfile();
+      const page = await open(profile);
+      await click(page, 'header ::-p-text(Copy link)');
+      expect(await page.evaluate('location.hash')).toContain('seed=11');
+      await click(page, selector);
+      expect(await page.evaluate('location.hash')).toBe('');
+    },
+  );
 
   it.each([844, 560])("shows a server's buttons on a phone %i px high", async (height) => {
     await using profile = await newProfile();

@@ -20,10 +20,16 @@ interface Choice {
 
 /** Returns the actions available for a server. Start and Stop take each other's place. */
 function choicesFor({ id: server, status }: Server, isCut: boolean): readonly Choice[] {
+  const remove: Choice = {
+    label: 'Remove',
+    action: { do: 'remove', server },
+    title: 'Remove it from the cluster',
+  };
   if (status === 'stopped') {
     return [
       { label: 'Start', action: { do: 'start', server } },
       { label: 'Start with an empty disk', action: { do: 'wipe', server } },
+      remove,
     ];
   }
   return [
@@ -37,13 +43,12 @@ function choicesFor({ id: server, status }: Server, isCut: boolean): readonly Ch
     { label: 'Write', action: { do: 'write', server } },
     { label: 'Read', action: { do: 'read', server }, title: 'Send it a linearizable read' },
     { label: 'Wipe disk', action: { do: 'wipe', server }, title: 'Erase its log, term and vote' },
-    { label: 'Remove', action: { do: 'remove', server }, title: 'Remove it from the cluster' },
+    remove,
   ];
 }
 
 /** Action buttons for the selected server, and for the cluster. */
 export function Actions({ player, frame, selected, onDeselect }: ActionsProps): JSX.Element {
-  const act = (action: Action) => () => void player.act(action);
   const server = frame.servers.find(({ id, status }) => id === selected && status !== 'absent');
   return (
     <>
@@ -52,21 +57,21 @@ export function Actions({ player, frame, selected, onDeselect }: ActionsProps): 
           Select a server to stop, pause or wipe it. Click a link to cut it.
         </p>
       ) : (
-        <ServerActions server={server} frame={frame} act={act} onDeselect={onDeselect} />
+        <ServerActions player={player} server={server} frame={frame} onDeselect={onDeselect} />
       )}
-      <ClusterActions player={player} frame={frame} act={act} />
+      <ClusterActions player={player} frame={frame} />
     </>
   );
 }
 
 interface ServerActionsProps {
+  readonly player: Player;
   readonly server: Server;
   readonly frame: Frame;
-  readonly act: (action: Action) => () => void;
   readonly onDeselect: () => void;
 }
 
-function ServerActions({ server, frame, act, onDeselect }: ServerActionsProps): JSX.Element {
+function ServerActions({ player, server, frame, onDeselect }: ServerActionsProps): JSX.Element {
   const buttons = useRef<HTMLFieldSetElement>(null);
   useEffect(() => void buttons.current?.scrollIntoView({ block: 'nearest' }), [server.id]);
   const others = frame.servers.filter(({ id, status }) => status !== 'absent' && id !== server.id);
@@ -80,7 +85,7 @@ function ServerActions({ server, frame, act, onDeselect }: ServerActionsProps): 
     <fieldset class="actions server" ref={buttons}>
       <legend>{server.id}</legend>
       {choicesFor(server, isCut).map(({ label, action, title }) => (
-        <button type="button" key={label} title={title} onClick={act(action)}>
+        <button type="button" key={label} title={title} onClick={() => void player.act(action)}>
           {label}
         </button>
       ))}
@@ -88,7 +93,7 @@ function ServerActions({ server, frame, act, onDeselect }: ServerActionsProps): 
         Links
         {others.map(({ id }) => {
           const isGone = frame.cuts.has(linkOf(id, server.id));
-          const toggle = act({ do: isGone ? 'join' : 'cut', servers: [server.id, id] });
+          const toggle = (): void => void player.toggleLink(server.id, id);
           return (
             <button type="button" key={id} aria-pressed={!isGone} onClick={toggle}>
               {id}
@@ -103,29 +108,17 @@ function ServerActions({ server, frame, act, onDeselect }: ServerActionsProps): 
   );
 }
 
-interface ClusterActionsProps {
-  readonly player: Player;
-  readonly frame: Frame;
-  readonly act: (action: Action) => () => void;
-}
-
-function ClusterActions({ player, frame, act }: ClusterActionsProps): JSX.Element {
+function ClusterActions({ player, frame }: Pick<ActionsProps, 'player' | 'frame'>): JSX.Element {
+  const act = (action: Action) => () => void player.act(action);
   const spare = frame.servers.find(({ status }) => status === 'absent');
-  const isWriting = player.session.plan.steps.findLast(
-    ({ atMs, action }) => action.do.startsWith('clients') && atMs <= frame.atMs,
-  );
-  const isOn = isWriting?.action.do === 'clients-on';
+  const isOn = player.session.isWriting;
   return (
     <fieldset class="actions cluster">
       <legend class="hidden">The cluster</legend>
       <button type="button" onClick={act({ do: 'write', server: null })}>
         Write a value
       </button>
-      <button
-        type="button"
-        aria-pressed={isOn}
-        onClick={act({ do: isOn ? 'clients-off' : 'clients-on' })}
-      >
+      <button type="button" aria-pressed={isOn} onClick={() => void player.toggleWrites()}>
         Client writes: {isOn ? 'on' : 'off'}
       </button>
       {spare !== undefined && (

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { type Frame, leaderOf, linkOf, type Name, votersOf } from '../world/frame.ts';
+import { type Frame, leaderOf, type Name, votersOf } from '../world/frame.ts';
 import { Actions } from './actions.tsx';
 import { ClusterStatus } from './cluster-status.tsx';
 import { EventList } from './event-list.tsx';
@@ -76,10 +76,6 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
   const { lesson, trace, showsDetails } = player;
   const logs = useLogs({ player, frame, selected, onSelect });
   const { isOver } = player.session;
-  const toggleLink = (a: Name, b: Name): void => {
-    const isCut = frame.cuts.has(linkOf(a, b));
-    void player.act({ do: isCut ? 'join' : 'cut', servers: [a, b] });
-  };
   const card = useMemo(
     () =>
       lesson?.scene ? (
@@ -99,7 +95,7 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
           onDeselect={() => onSelect(null)}
         />
       ),
-    [...frame.servers, frame.cuts, trace, selected, player.session.run.steps.length],
+    [...frame.servers, frame.cuts, trace, selected, player.session.isWriting],
   );
   return (
     <section class="left" aria-label="The cluster">
@@ -114,7 +110,7 @@ function Cluster({ player, frame, selected, onSelect }: ColumnProps): JSX.Elemen
             selected={selected}
             showsDetails={showsDetails}
             onSelect={onSelect}
-            onLink={toggleLink}
+            onLink={(a, b) => void player.toggleLink(a, b)}
             onMessage={(message) => player.inspect(message)}
           />
         )}

@@ -1,11 +1,17 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { Lesson } from '../world/lesson.ts';
 import { lessons } from '../world/lessons.ts';
 import type { Player } from './player.ts';
 
 const MAX_SEED = 999_999;
 /** How long "Copied" is shown. */
 const COPIED_NOTICE_MS = 2_000;
+
+/** Removes the link from the address bar, where a reload or a copy would bring back the old run. */
+function dropLink(): void {
+  history.replaceState(null, '', location.pathname + location.search);
+}
 
 /** The title, lesson menu and run controls. */
 export function Header({ player }: { player: Player }): JSX.Element {
@@ -17,7 +23,14 @@ export function Header({ player }: { player: Player }): JSX.Element {
     setCopied(true);
     setTimeout(() => setCopied(false), COPIED_NOTICE_MS);
   };
-  const restart = (): void => void player.startRun(Math.floor(Math.random() * MAX_SEED));
+  const restart = (): void => {
+    dropLink();
+    void player.startRun(Math.floor(Math.random() * MAX_SEED));
+  };
+  const startLesson = (lesson: Lesson): void => {
+    dropLink();
+    void player.startLesson(lesson);
+  };
   const current = player.lesson?.lesson;
   return (
     <header>
@@ -33,7 +46,7 @@ export function Header({ player }: { player: Player }): JSX.Element {
             data-lesson={lesson.id}
             aria-pressed={lesson === current}
             title={lesson.question}
-            onClick={() => void player.startLesson(lesson)}
+            onClick={() => startLesson(lesson)}
           >
             {lesson.title}
           </button>

@@ -1,6 +1,6 @@
 import type { Action } from '../world/action.ts';
 import { formatList } from '../world/events.ts';
-import type { Frame, Message } from '../world/frame.ts';
+import { type Frame, linkOf, type Message, type Name } from '../world/frame.ts';
 import { type Lesson, LessonPlayer } from '../world/lesson.ts';
 import { formatLink, type Plan, parseLink } from '../world/link.ts';
 import { type Playback, TracePlayback } from '../world/playback.ts';
@@ -134,12 +134,25 @@ export class Player {
   }
 
   /** Performs an action. Exits any lesson, since the run would no longer match its text. */
-  async act(action: Action): Promise<void> {
+  async act(action: Action | (() => Action)): Promise<void> {
     if (this.trace !== null) return;
     this.problem = '';
     this.leaveLesson();
     await this.session.act(action);
     this.isPlaying = true;
+  }
+
+  /** Starts or stops periodic writes. */
+  toggleWrites(): Promise<void> {
+    return this.act(() => ({ do: this.session.isWriting ? 'clients-off' : 'clients-on' }));
+  }
+
+  /** Cuts or restores the link between two servers. */
+  toggleLink(a: Name, b: Name): Promise<void> {
+    return this.act(() => ({
+      do: this.session.frame.cuts.has(linkOf(a, b)) ? 'join' : 'cut',
+      servers: [a, b],
+    }));
   }
 
   /** Continues the run without the lesson. */

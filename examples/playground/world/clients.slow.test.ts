@@ -43,6 +43,27 @@ it('stops adding a server that is removed while it joins', async () => {
   expect(eventsOf(session).join('\n')).not.toContain('n6 has not joined');
 });
 
+it.each([
+  ['the leader stops before it responds', '1000.remove.n3_1070.stop.n2'],
+  ['the leader is paused before it responds', '1000.remove.n3_1070.pause.n2'],
+  ['the leader is isolated before it responds', '1000.remove.n3_1070.part.n2'],
+  ['the server is stopped', '900.stop.n3_1000.remove.n3'],
+])('takes a removed server off the stage even if %s', async (_, steps) => {
+  const session = await play(steps, 3000);
+  expect(votersOf(session.frame)).not.toContain('n3');
+  expect(session.recording.latest('n3')?.status).toBe('absent');
+  expect(eventsOf(session).join('\n')).not.toContain('cannot be removed');
+});
+
+it.each([
+  ['twice', '1000.remove.n3_1080.remove.n3_1225.add.n3'],
+  ['a moment ago', '1000.remove.n3_1100.add.n3'],
+])('keeps a new server whose predecessor was removed %s', async (_, steps) => {
+  const session = await play(steps, 4000);
+  expect(session.recording.latest('n3')?.status).toBe('running');
+  expect(votersOf(session.frame)).toContain('n3');
+});
+
 it('ends with the failure when there is no leader to remove a server', async () => {
   const session = await play('1000.stop.n2_1010.remove.n3', 1010);
   expect(eventsOf(session).at(-1)).toBe('n3 cannot be removed. The cluster has no leader.');

@@ -1,3 +1,4 @@
+import { Calls } from '../../../dev/sim/raft/clients/calls.ts';
 import {
   InvariantChecker,
   type Violation,
@@ -12,13 +13,11 @@ import type { Action, ServerAction, Step } from './action.ts';
 import { describeAction } from './action-events.ts';
 import { Clients } from './clients.ts';
 import { type Link, linkOf, type Name, type ProcessState } from './frame.ts';
+import { Membership } from './membership.ts';
 import { INITIAL_SERVERS, NETWORK_CONDITIONS, PROFILE } from './play-profile.ts';
 import { Recorder } from './recorder.ts';
 import { Recording } from './recording.ts';
 import { WatchedNetwork } from './watched-network.ts';
-
-/** Time for a removed server to learn of its removal before it is shut down. */
-const REMOVAL_GRACE_MS = 100;
 
 /** A simulated cluster of real Raft nodes, determined entirely by its seed and steps. */
 export class Run {
@@ -32,6 +31,7 @@ export class Run {
   readonly #network: WatchedNetwork;
   readonly #cluster: SupervisedCluster;
   readonly #clients: Clients;
+  readonly #membership: Membership;
   readonly #steps: Step[] = [];
   readonly #absent = new Set<Name>();
   #cuts: ReadonlySet<Link> = new Set();
@@ -58,7 +58,11 @@ export class Run {
       write: null,
     };
     this.#cluster = newRaftCluster(world);
-    this.#clients = new Clients(this.#cluster, this.#recorder, random('clients'));
+    const calls = new Calls(this.#checker, random('clients'));
+    this.#clients = new Clients(this.#cluster, this.#recorder, calls);
+    this.#membership = new Membership(this.#cluster, this.#recorder, calls, (node) =>
+      this.#decommission(node),
+    );
     this.#cluster.nodes.forEach((node, at) => {
       if (at < INITIAL_SERVERS) node.start();
       else this.#absent.add(node.id);
@@ -152,11 +156,9 @@ export class Run {
       case 'add':
         this.#absent.delete(node.id);
         this.#wipe(node);
-        return this.#clients.add(node);
+        return this.#membership.add(node);
       case 'remove':
-        return this.#clients.remove(node, () => {
-          this.#scheduler.schedule(REMOVAL_GRACE_MS, () => this.#decommission(node));
-        });
+        return this.#membership.remove(node);
     }
   }
 

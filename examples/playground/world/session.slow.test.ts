@@ -42,6 +42,28 @@ it('rewinds and resumes without replaying the run', async () => {
   expect(session.run).toBe(run);
 });
 
+it.each([
+  ['slow playback', [0.8]],
+  ['fast playback', [160]],
+  ['a long frame and a short one', [1000, 160]],
+])('acts during %s without simulating the run again', async (_, framesMs) => {
+  const { session } = await settled();
+  const { run } = session;
+  for (const frameMs of framesMs) session.play(session.positionMs + frameMs);
+  await session.act({ do: 'write', server: null });
+  expect(session.run === run, 'continues the same run').toBe(true);
+  expect(session.plan.steps).toMatchObject([{ atMs: SETTLED_MS + Math.ceil(framesMs[0] ?? 0) }]);
+});
+
+it('steps to the very next event after fast playback is paused', async () => {
+  const session = new Session({ seed: 1, steps: [] });
+  session.play(10);
+  session.play(5000);
+  await session.next();
+  expect(session.positionMs).toBeLessThanOrEqual(210);
+  expect(session.endMs).toBe(Math.ceil(session.positionMs));
+});
+
 it('discards later steps when the user acts after rewinding', async () => {
   const { session, leader } = await settled();
   await session.act({ do: 'stop', server: leader });

@@ -16,7 +16,8 @@ export class Session implements Playback {
   #run: Run;
   /** Steps not yet performed, from a link or a lesson. */
   #planned: readonly Step[];
-  #positionMs = 0;
+  /** The requested position. It is ahead of the run while the rest is being simulated. */
+  #wantedMs = 0;
   /** Serializes operations on the run. */
   #work: Promise<void> = Promise.resolve();
   #pending = 0;
@@ -43,18 +44,26 @@ export class Session implements Playback {
 
   /** The playback position, in simulated milliseconds. */
   get positionMs(): number {
-    return this.#positionMs;
+    return Math.min(this.#wantedMs, this.#run.nowMs);
   }
 
   /** The frame at the playback position. */
   get frame(): Frame {
-    return this.#run.recording.at(this.#positionMs);
+    return this.#run.recording.at(this.positionMs);
   }
 
   /** The plan that reproduces this run and position. */
   get plan(): Plan {
     const steps = [...this.#run.steps, ...this.#planned];
-    return { seed: this.#run.seed, steps, atMs: this.#positionMs };
+    return { seed: this.#run.seed, steps, atMs: this.positionMs };
+  }
+
+  /** Whether periodic writes are on at the playback position. */
+  get isWriting(): boolean {
+    const last = this.#run.steps.findLast(
+      ({ atMs, action }) => action.do.startsWith('clients') && atMs <= this.positionMs,
+    );
+    return last?.action.do === 'clients-on';
   }
 
   /**
@@ -68,17 +77,19 @@ export class Session implements Playback {
 
   /** Whether playback has reached the {@link Session.stopWhen} condition. */
   get hasStopped(): boolean {
-    return this.#hasStopped && this.#pending === 0 && this.#positionMs >= this.#run.nowMs;
+    return this.#hasStopped && this.#pending === 0 && this.positionMs >= this.#run.nowMs;
   }
 
   /** Whether playback has reached the maximum run length. */
   get isOver(): boolean {
-    return this.#positionMs >= MAX_RUN_MS;
+    return this.positionMs >= MAX_RUN_MS;
   }
 
   /** Seeks as close to `atMs` as has been simulated, and simulates the rest in the background. */
   play(atMs: number): void {
-    this.#positionMs = Math.max(0, Math.min(atMs, this.#run.nowMs));
+    // Keep up with a simulation in progress. Acting behind the end of the run would replay it.
+    const isFollowing = this.#pending > 0 && atMs >= this.positionMs;
+    this.#wantedMs = Math.max(atMs, isFollowing ? this.#wantedMs : 0);
     if (atMs <= this.#run.nowMs || this.#pending > 0 || this.#hasStopped) return;
     void this.#enqueue(() => this.#advance(atMs));
   }
@@ -86,30 +97,36 @@ export class Session implements Playback {
   /** Simulates up to `atMs`, then seeks there. */
   async seek(atMs: number): Promise<void> {
     await this.#enqueue(() => this.#advance(atMs));
-    this.#positionMs = Math.max(0, Math.min(atMs, this.#run.nowMs));
+    this.#wantedMs = Math.max(0, Math.min(atMs, this.#run.nowMs));
   }
 
   /** Steps to the next event. */
   async next(): Promise<void> {
     await this.#enqueue(async () => {
+      // Playback may have asked for more than it simulated before it was paused.
+      this.#wantedMs = this.positionMs;
       const { recording } = this.#run;
-      const hasNextEvent = (): boolean => recording.nextEventMs(this.#positionMs) !== null;
-      const lastMs = Math.min(this.#positionMs + MAX_STEP_MS, MAX_RUN_MS);
+      const hasNextEvent = (): boolean => recording.nextEventMs(this.positionMs) !== null;
+      const lastMs = Math.min(this.positionMs + MAX_STEP_MS, MAX_RUN_MS);
       if (!hasNextEvent()) await this.#advance(lastMs, hasNextEvent);
-      this.#positionMs = Math.min(recording.nextEventMs(this.#positionMs) ?? lastMs, lastMs);
+      this.#wantedMs = Math.min(recording.nextEventMs(this.positionMs) ?? lastMs, lastMs);
     });
   }
 
   /** Steps to the previous event. */
   previous(): void {
-    const atMs = this.#run.recording.previousEventMs(this.#positionMs);
-    this.#positionMs = Math.max(atMs, this.#positionMs - MAX_STEP_MS);
+    const atMs = this.#run.recording.previousEventMs(this.positionMs);
+    this.#wantedMs = Math.max(atMs, this.positionMs - MAX_STEP_MS);
   }
 
-  /** Performs an action at the playback position, discarding everything after it. */
-  act(action: Action): Promise<void> {
-    const atMs = Math.ceil(this.#positionMs);
+  /**
+   * Performs an action at the playback position, discarding everything after it.
+   *
+   * @param action or a function that chooses it once the earlier actions have been performed
+   */
+  act(action: Action | (() => Action)): Promise<void> {
     return this.#enqueue(async () => {
+      const atMs = Math.ceil(this.positionMs);
       if (atMs < this.#run.nowMs) {
         const { seed, steps } = this.#run;
         const replay = new Session({ seed, steps: steps.filter((step) => step.atMs <= atMs) });
@@ -117,8 +134,8 @@ export class Session implements Playback {
         this.#run = replay.run;
       }
       this.#planned = [];
-      this.#run.act(action);
-      this.#positionMs = this.#run.nowMs;
+      this.#wantedMs = this.#run.nowMs;
+      this.#run.act(typeof action === 'function' ? action() : action);
     });
   }
 
