@@ -3,6 +3,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Page } from 'puppeteer-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { addVoterAdvice } from '../../addons/admin/diagnosis/advice.ts';
 import { Connection } from '../../addons/cli/connection.ts';
 import { runDashboard } from '../../addons/cli/dashboard/dashboard.ts';
 import { replicatedMap, startReplica } from '../../addons/replica/index.ts';
@@ -159,13 +160,60 @@ describe(`the dashboard in ${BROWSER}`, () => {
       await expectText(page, 'dialog h3').toContain(question);
       await doubleClick(page, 'dialog .main');
       await expectText(page, selector).toContain(outcome);
-      await doubleClick(page, 'dialog button');
+      await expectText(page, 'dialog p').toContain('done:');
+      if (kind === 'snapshot') {
+        await doubleClick(page, 'dialog button');
+      } else {
+        await page.click('dialog button');
+        // The button that opened the dialog disappears once the change is made.
+        await expectText(page, ':focus').toBe('Servers');
+      }
       await expectText(page, 'dialog').toBe('');
     }
     await expectText(page, '.members tbody th').not.toContain(first.id);
     expect(await page.$$('img')).toEqual([]);
     expect(await page.$$('canvas')).toHaveLength(4);
     expect(logged.filter((line) => /Content.Security.Policy/i.test(line))).toEqual([]);
+  });
+
+  it('shows a command in a result as code, and then returns the focus', async () => {
+    await using profile = await newProfile();
+    const address = (await startCluster())[0]?.address ?? '';
+    const { page } = await profile.openURL(await startDashboard(address));
+    // Only the removal of a Raft node gets this advice, not that of a replica.
+    await page.evaluate(`{
+      const { fetch } = window;
+      const advice = ${JSON.stringify(addVoterAdvice(address))};
+      window.fetch = async (path, init) =>
+        path.startsWith('/change') ? new Response(advice) : fetch(path, init);
+    }`);
+    await page.locator('[data-kind=snapshot]').click();
+    await page.locator('dialog .main').click();
+    await expectText(page, 'dialog p:focus').toContain('start another voter');
+    const result = await page.evaluate(`document.querySelector('dialog p').innerHTML`);
+    const command = cliCommand('members add', address, 'NEW-ID', 'NEW-ADDRESS');
+    expect.soft(result).toContain(`run <code>${command}</code>`);
+    await page.click('dialog button');
+    await page.waitForSelector('dialog', { hidden: true });
+    expect(await page.evaluate('document.activeElement.dataset.kind')).toBe('snapshot');
+  });
+
+  it('draws axis labels as large as the text around them at every pixel ratio', async () => {
+    await using profile = await newProfile();
+    const url = await startDashboard((await startCluster())[0]?.address ?? '');
+    for (const deviceScaleFactor of [1, 2, 3]) {
+      const { page } = await profile.openURL('about:blank');
+      await page.setViewport({ width: 390, height: 800, deviceScaleFactor });
+      await page.goto(url);
+      await page.waitForSelector('.plot');
+      const ratio = await page.evaluate(`new Promise((resolve) => {
+        CanvasRenderingContext2D.prototype.fillText = function () {
+          const { fontSize } = getComputedStyle(document.querySelector('.plot'));
+          resolve(parseFloat(this.font) / devicePixelRatio / parseFloat(fontSize));
+        };
+      })`);
+      expect.soft(ratio, `pixel ratio ${deviceScaleFactor}`).toBeCloseTo(1, 1);
+    }
   });
 
   it('stays DOWN when the last server stops', async () => {

@@ -9,20 +9,13 @@ import { LocksCard } from './locks.tsx';
 import { Members } from './members.tsx';
 import { formatTime, idsOf } from './shown.ts';
 import { Timeline } from './timeline.tsx';
-
-/** A backtick within a word, as in a server's ID, neither starts nor ends code. */
-const CODE = /(?<=^|[\s(])`(\w[^`]*)`(?=$|[\s.,;:)])/;
-
-/** Renders backtick-quoted text as code. */
-function withCode(text: string): (JSX.Element | string)[] {
-  return text.split(CODE).map((part, i) => (i % 2 === 0 ? part : <code key={part}>{part}</code>));
-}
+import { withCode } from './with-code.tsx';
 
 function DiagnosisCard({ diagnosis }: { diagnosis: Diagnosis }): JSX.Element {
   return (
     <section class="diagnosis" data-health={diagnosis.health}>
       <p role="status">
-        <strong>{diagnosis.health}</strong> <span>{diagnosis.summary}</span>
+        <strong>{diagnosis.health}</strong> <span>{withCode(diagnosis.summary)}</span>
       </p>
       {diagnosis.findings.map(({ code, id, cause, advice }) => (
         <div class="finding" key={`${code} ${id}`}>
@@ -36,7 +29,7 @@ function DiagnosisCard({ diagnosis }: { diagnosis: Diagnosis }): JSX.Element {
       ))}
       {diagnosis.notes.map(({ code, id, cause }) => (
         <p class="note" key={`${code} ${id}`}>
-          {cause}
+          {withCode(cause)}
         </p>
       ))}
     </section>

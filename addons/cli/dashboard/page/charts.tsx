@@ -30,7 +30,8 @@ function optionsFor(lines: readonly Line[], box: HTMLElement): UPlot.Options {
   // Read on every draw, so the chart follows switches between light and dark mode.
   const color = (name: string) => () => getComputedStyle(box).getPropertyValue(name);
   const { fontSize, fontFamily } = getComputedStyle(box);
-  const em = Number.parseFloat(fontSize);
+  // uPlot scales only whole font sizes by the pixel ratio.
+  const em = Math.round(Number.parseFloat(fontSize));
   const axis = { stroke: color('--soft'), font: `${em}px ${fontFamily}`, ticks: { show: false } };
   return {
     width: box.clientWidth,

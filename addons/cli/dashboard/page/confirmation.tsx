@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Change } from '../view.ts';
 import { sendChange } from './command.ts';
+import { withCode } from './with-code.tsx';
 
 interface Labels {
   readonly button: string;
@@ -37,9 +38,12 @@ interface Props {
 /** A dialog that confirms a change, submits it and shows the result. */
 export function Confirmation({ change, onClose }: Props): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
+  const status = useRef<HTMLParagraphElement>(null);
   const [outcome, setOutcome] = useState<string | null>(null);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const confirm = async (): Promise<void> => {
+    // The button is about to be disabled, which would drop the focus.
+    status.current?.focus();
     setOutcome('Waiting for the cluster …');
     setOutcome(await sendChange(change));
   };
@@ -47,9 +51,12 @@ export function Confirmation({ change, onClose }: Props): JSX.Element {
   return (
     <dialog ref={dialog} onClose={onClose}>
       <h3>{question(change.id)}</h3>
-      <p role="status">{outcome ?? effect}</p>
+      <p role="status" ref={status} tabIndex={-1}>
+        {withCode(outcome ?? effect)}
+      </p>
       <div class="buttons">
-        <button type="button" onClick={onClose}>
+        {/* Unlike removing the dialog, closing it returns the focus. */}
+        <button type="button" autofocus onClick={() => dialog.current?.close()}>
           {outcome === null ? 'Cancel' : 'Close'}
         </button>
         {/* Stays in place when disabled, so that Close does not move under a second tap. */}

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import type { LockRow, Locks } from '../view.ts';
+import { withCode } from './with-code.tsx';
 
 function LockTable({ rows }: { rows: readonly LockRow[] }): JSX.Element {
   if (rows.length === 0) return <p class="soft">No lock is held.</p>;
@@ -30,9 +31,15 @@ export function LocksCard({ locks }: { locks: Locks }): JSX.Element {
   return (
     <section class="locks">
       <h2>Locks</h2>
-      {'error' in locks ? <p class="soft">Unavailable: {locks.error}</p> : <LockTable {...locks} />}
+      {'error' in locks ? (
+        <p class="soft">Unavailable: {withCode(locks.error)}</p>
+      ) : (
+        <LockTable {...locks} />
+      )}
       {'hasMore' in locks && locks.hasMore && (
-        <p class="soft">There are more: run npx --no-install quorate locks</p>
+        <p class="soft">
+          There are more: run <code>npx --no-install quorate locks</code>
+        </p>
       )}
     </section>
   );

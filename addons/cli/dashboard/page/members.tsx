@@ -1,5 +1,5 @@
-import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import type { JSX, RefObject } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../../internal/text.ts';
 import type { Diagnosis, ServerRow } from '../../../admin/diagnosis/diagnosis-types.ts';
 import type { Change } from '../view.ts';
@@ -37,6 +37,19 @@ function kindsFor(row: ServerRow, { leader }: Diagnosis): Change['kind'][] {
   return kinds;
 }
 
+/** Focuses the heading when the focus would be lost, because a change has removed its button. */
+function useFallbackFocus(): RefObject<HTMLHeadingElement | null> {
+  const heading = useRef<HTMLHeadingElement>(null);
+  const section = heading.current?.parentElement;
+  const hadFocus = section?.contains(document.activeElement) || section?.querySelector('dialog');
+  useLayoutEffect(() => {
+    if (hadFocus && document.activeElement === document.body) {
+      heading.current?.focus({ preventScroll: true });
+    }
+  });
+  return heading;
+}
+
 interface Props {
   readonly diagnosis: Diagnosis;
   readonly ids: readonly string[];
@@ -46,6 +59,7 @@ interface Props {
 /** The server table. On narrow screens, each row becomes a block. */
 export function Members({ diagnosis, ids, allowsChanges }: Props): JSX.Element {
   const [pending, setPending] = useState<Change | null>(null);
+  const heading = useFallbackFocus();
   const { clusterID, configurationIndex } = diagnosis;
   const columns = Object.entries(COLUMNS).filter(([, cell]) =>
     diagnosis.servers.some((row) => cell(row, diagnosis) !== '–'),
@@ -63,7 +77,9 @@ export function Members({ diagnosis, ids, allowsChanges }: Props): JSX.Element {
     ));
   return (
     <section class="members">
-      <h2>Servers</h2>
+      <h2 ref={heading} tabIndex={-1}>
+        Servers
+      </h2>
       <table>
         <thead>
           <tr>
