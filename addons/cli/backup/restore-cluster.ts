@@ -135,7 +135,7 @@ async function awaitMembers(
   connection: Connection,
   terminal: Terminal,
   address: string,
-  { status: { members } }: IdentifiedServer,
+  { status: { members, unfound } }: IdentifiedServer,
   index: number,
 ): Promise<void> {
   const endMs = Date.now() + FULL_STATE_TIMEOUT_MS;
@@ -146,8 +146,9 @@ async function awaitMembers(
     const behind = ids.filter((id) => (finished.get(id) ?? index) < index).join(', ');
     if (behind === '') {
       for (const id of ids.filter((one) => !finished.has(one))) {
+        const when = unfound.includes(id) ? 'once it has joined again' : 'if needed';
         terminal.print(
-          `${id} did not report a status. The leader will send it the backup if needed.`,
+          `${id} did not report a status. The leader will send it the backup ${when}.`,
         );
       }
       const have = ids.filter((id) => finished.has(id));
