@@ -13,7 +13,7 @@ interface Verdict {
 }
 
 /** Only quorate sends these fields. */
-function mayBeGo({ clusterID, needsClusterID, isNew }: RaftProbeResult): boolean {
+export function mayBeGo({ clusterID, needsClusterID, isNew }: RaftProbeResult): boolean {
   return clusterID === undefined && needsClusterID === undefined && isNew === undefined;
 }
 

@@ -11,7 +11,8 @@ import type { LocalServer } from '../local-server.ts';
 import { identityOf } from '../requests.ts';
 import { keepTrying } from './keep-trying.ts';
 import { askAll, askingOnce } from './originals.ts';
-import { findUnserved, isOurs, type RollCall, toFound } from './roll-call.ts';
+import { findUnserved, keepOurs } from './own-servers.ts';
+import { type RollCall, toFound } from './roll-call.ts';
 
 function requireVoter({ raft }: LocalServer, id: ServerID): Server {
   const member = findMember(raft.status().members, id);
@@ -64,7 +65,8 @@ export function goneHandler(local: LocalServer, rollCall: RollCall): Handler {
     const asking = askingOnce(local, local.closing);
     const running = await askAll(all, asking);
     const unserved = await findUnserved(local, all, asking);
-    const found = [identityOf(local), ...running.filter((peer) => isOurs(local, peer))];
+    const ours = await keepOurs(local, running, asking);
+    const found = [identityOf(local), ...ours];
     assertComplete(local, { found: [...found.map(toFound), ...unserved], gone });
     await keepTrying(local, {
       timeout: GONE_TIMEOUT_MS,

@@ -1,8 +1,8 @@
 import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
-import type { RunningServer, SimulatedCluster } from './simulated-cluster.ts';
+import type { RunningServer, ServerOptions, SimulatedCluster } from './simulated-cluster.ts';
 
 /** The snapshot from which a migrated server starts. */
-export interface Import {
+export interface Import extends Pick<ServerOptions, 'serves'> {
   /** The server IDs, separated by spaces. A `*` after one marks a non-voter. */
   readonly members: string;
   /** Default: none, as in a snapshot that Go wrote. */
@@ -15,12 +15,13 @@ export interface Import {
 export function startImported(
   sim: SimulatedCluster,
   id: string,
-  { members, clusterID = '', site = '' }: Import,
+  { members, clusterID = '', site = '', serves = 'cluster' }: Import,
 ): Promise<RunningServer> {
   const servers = members.split(' ').map((member) => {
     const suffrage = member.endsWith('*') ? ServerSuffrage.Nonvoter : ServerSuffrage.Voter;
     const name = member.replace('*', '');
     return { id: name, address: `sim:${site}${name}`, suffrage };
   });
-  return sim.start(site + id, { id, imports: { members: new Configuration(servers), clusterID } });
+  const imports = { members: new Configuration(servers), clusterID };
+  return sim.start(site + id, { id, imports, serves });
 }
