@@ -1,8 +1,9 @@
+import type { AdminStatus } from '../../../addons/admin/admin-status.ts';
 import { GONE_TIMEOUT_MS, NAME_GONE } from '../../../addons/admin/requests/gone.ts';
-import { CHANGE_MEMBERS } from '../../../addons/admin/requests/members.ts';
+import { CHANGE_MEMBERS, TRANSFER } from '../../../addons/admin/requests/members.ts';
 import { STATUS } from '../../../addons/admin/requests/status.ts';
 import type { Random } from '../../../internal/random.ts';
-import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
+import { type ServerAddress, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
@@ -81,6 +82,7 @@ export class Operator {
     const { clusterID, term, configurationIndex, rollCall, members, unfound } = status;
     if (!this.isOnCall) return;
     if (rollCall?.hasMajority) return this.#nameGone(address, clusterID, rollCall.missing);
+    if (status.leader === '' && clusterID !== '') return this.#introduceLeader(status);
     const lost = members.find(({ id }) => unfound.includes(id));
     const [host] = this.#machines.hostsOf(lost?.id ?? '');
     // A join that is still pending needs no help.
@@ -89,6 +91,27 @@ export class Operator {
     const seen = { clusterID, term, configurationIndex };
     await adminCall(world, address, CHANGE_MEMBERS, { ...change, ...seen }, STATUS_TIMEOUT_MS);
     this.#count('unfound non-voter');
+  }
+
+  /** Follows `leader-without-id`: lets a voter lead that the holder of the ID knows. */
+  async #introduceLeader(holder: AdminStatus): Promise<void> {
+    const { world } = this.#machines.hosts;
+    for (const { address, reason } of holder.rejectedPeers) {
+      if (reason !== 'cluster-mismatch') continue;
+      const leader = await adminCall(world, address, STATUS, null, STATUS_TIMEOUT_MS);
+      const { role, clusterID, term, configurationIndex } = leader;
+      const known = leader.members.filter(
+        ({ id, address, suffrage }) =>
+          suffrage === ServerSuffrage.Voter &&
+          id !== holder.id &&
+          holder.members.some((one) => one.id === id && one.address === address),
+      );
+      const id = oneOf(this.#random, known)?.id;
+      if (role !== 'Leader' || clusterID !== '' || id === undefined) continue;
+      const transfer = { id, clusterID, term, configurationIndex };
+      await adminCall(world, address, TRANSFER, transfer, STATUS_TIMEOUT_MS);
+      this.#count('leader without an ID');
+    }
   }
 
   /** Runs `members gone` if the missing voters run nowhere, and no copy has run. */
