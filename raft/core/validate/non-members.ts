@@ -35,7 +35,7 @@ function isBehind(node: NodeState, request: RPCRequest): boolean {
  * Returns an error if this server has a cluster ID, and the sender says that it has none although
  * it is not a member at that address. Only a node that guards moves can rely on listed addresses.
  */
-export function strangerError(
+export function nonMemberError(
   node: NodeState,
   sender: PeerName,
   request: RPCRequest,
