@@ -17,10 +17,6 @@ async function isSettled(promise: Promise<unknown>): Promise<boolean> {
   return settled;
 }
 
-async function drained<T>(channel: Channel<T>): Promise<T[]> {
-  return Array.fromAsync(channel);
-}
-
 describe('buffered Channel', () => {
   it('accepts values until full and returns them in order', async () => {
     const channel = new Channel<number>(2);
@@ -86,7 +82,7 @@ describe('closed Channel', () => {
     channel.trySend(2);
     channel.close();
     expect(channel.closed).toBe(true);
-    expect(await drained(channel)).toEqual([1, 2]);
+    expect(await Array.fromAsync(channel)).toEqual([1, 2]);
     expect(await channel.receive()).toEqual({ done: true, value: undefined });
   });
 
@@ -184,7 +180,7 @@ describe('Channel.receive with a signal', () => {
       const results = await Promise.allSettled(cases);
       const taken = results.flatMap((one) => (one.status === 'fulfilled' ? [one.value.value] : []));
       second.close();
-      expect([...taken, ...(await drained(second))]).toEqual([1, 2]);
+      expect([...taken, ...(await Array.fromAsync(second))]).toEqual([1, 2]);
     },
   );
 

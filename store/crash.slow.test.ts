@@ -124,35 +124,31 @@ type OpenStore = (typeof openers)[number];
  * indexes.
  */
 async function verify(acknowledged: number, openStore: OpenStore): Promise<void> {
-  const store = await openStore({ path });
-  try {
-    const term = store.getUint64(utf8('A'));
-    expect(store.getUint64(utf8('B'))).toBe(term);
-    expect(term).toBeGreaterThanOrEqual(acknowledged);
-    const batches: { k: number; index: number; missing: number }[] = [];
-    for (let index = store.firstIndex(); index <= store.lastIndex(); index += 1) {
-      const parsed = utf8ToString((await store.getLog(index)).data)
-        .split(':')
-        .map(Number);
-      const [k = 0, position = 0, size = 0] = parsed;
-      if (position === 0) batches.push({ k, index, missing: size });
-      const batch = batches.at(-1);
-      expect(batch?.k).toBe(k);
-      if (batch !== undefined) batch.missing -= 1;
-    }
-    expect(batches.filter(({ missing }) => missing !== 0)).toEqual([]);
-    expect(batches.at(-1)?.k ?? 0).toBeGreaterThanOrEqual(acknowledged);
-    expect(store.getCommitIndex()).toBe((batches.at(-1)?.index ?? 1) - 1);
-    const noops = batches.filter(({ k }) => k % 3 === 0).map(({ index }) => index);
-    expect(store.getTrackedIndexes()).toEqual(noops);
-    const present = new Set(batches.map(({ k }) => k));
-    const absent = Array.from({ length: acknowledged }, (_, i) => i + 1).filter(
-      (k) => !present.has(k) && k % 5 !== 4,
-    );
-    expect(absent).toEqual([]);
-  } finally {
-    await store.close();
+  await using store = await openStore({ path });
+  const term = store.getUint64(utf8('A'));
+  expect(store.getUint64(utf8('B'))).toBe(term);
+  expect(term).toBeGreaterThanOrEqual(acknowledged);
+  const batches: { k: number; index: number; missing: number }[] = [];
+  for (let index = store.firstIndex(); index <= store.lastIndex(); index += 1) {
+    const parsed = utf8ToString((await store.getLog(index)).data)
+      .split(':')
+      .map(Number);
+    const [k = 0, position = 0, size = 0] = parsed;
+    if (position === 0) batches.push({ k, index, missing: size });
+    const batch = batches.at(-1);
+    expect(batch?.k).toBe(k);
+    if (batch !== undefined) batch.missing -= 1;
   }
+  expect(batches.filter(({ missing }) => missing !== 0)).toEqual([]);
+  expect(batches.at(-1)?.k ?? 0).toBeGreaterThanOrEqual(acknowledged);
+  expect(store.getCommitIndex()).toBe((batches.at(-1)?.index ?? 1) - 1);
+  const noops = batches.filter(({ k }) => k % 3 === 0).map(({ index }) => index);
+  expect(store.getTrackedIndexes()).toEqual(noops);
+  const present = new Set(batches.map(({ k }) => k));
+  const absent = Array.from({ length: acknowledged }, (_, i) => i + 1).filter(
+    (k) => !present.has(k) && k % 5 !== 4,
+  );
+  expect(absent).toEqual([]);
 }
 
 describe.each(openers)('%o with SIGKILL', (openStore) => {

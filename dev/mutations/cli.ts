@@ -4,7 +4,7 @@
  * @module
  */
 import { randomInt } from 'node:crypto';
-import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable, readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -125,7 +125,8 @@ async function main(): Promise<number> {
   console.log(`${selected.length} mutants; to reproduce: --seed ${firstSeed}`);
   const cache = join(ROOT, 'node_modules/.cache');
   await mkdir(cache, { recursive: true });
-  const folder = await mkdtemp(join(cache, 'mutations-'));
+  await using scratch = await mkdtempDisposable(join(cache, 'mutations-'));
+  const folder = scratch.path;
   const counts = new Map<Outcome, number>();
   const waiting = selected.values();
   const work = async (): Promise<void> => {
@@ -134,12 +135,8 @@ async function main(): Promise<number> {
       counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
     }
   };
-  try {
-    await bundleSearches(join(folder, 'original.mjs'));
-    await Promise.all(Array.from({ length: availableParallelism() }, work));
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  await bundleSearches(join(folder, 'original.mjs'));
+  await Promise.all(Array.from({ length: availableParallelism() }, work));
   console.log(Array.from(counts, ([outcome, count]) => `${count} ${outcome}`).join('; '));
   return counts.has('NOT CAUGHT') || counts.has('FAILING WITHOUT THE MUTANT') ? 1 : 0;
 }

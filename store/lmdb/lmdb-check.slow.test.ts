@@ -21,9 +21,9 @@ import { newLMDBStore } from './store/lmdb/index.ts';
 for (const path of process.argv.slice(2)) {
   try {
     await using store = await newLMDBStore({ path });
-      for (let i = store.firstIndex(); i <= store.lastIndex(); i += 1) store.getLog(i);
-      await store.deleteRange(store.firstIndex(), store.firstIndex() + 500);
-      console.log('whole');
+    for (let i = store.firstIndex(); i <= store.lastIndex(); i += 1) store.getLog(i);
+    await store.deleteRange(store.firstIndex(), store.firstIndex() + 500);
+    console.log('whole');
   } catch (error) {
     console.log(error.code);
   }

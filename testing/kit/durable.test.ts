@@ -9,7 +9,7 @@ import { newVirtualClock } from './virtual-clock.ts';
 
 it('reuses a durable state machine when a test cluster restarts a node', async () => {
   const databases: SimulatedDatabase[] = [];
-  const cluster = await makeClusterCustom({
+  await using cluster = await makeClusterCustom({
     peers: 2,
     bootstrap: true,
     conf: { ...inmemConfig(), clock: newVirtualClock(), random: seededRandom(1) },
@@ -19,17 +19,13 @@ it('reuses a durable state machine when a test cluster restarts a node', async (
       return database.fsm();
     },
   });
-  try {
-    const leader = await cluster.leader();
-    await leader.apply(utf8('a'));
-    await leader.snapshot();
-    await cluster.restart(leader);
-    await (await cluster.leader()).apply(utf8('b'));
-    await cluster.ensureSame();
-    expect(databases.map(({ items }) => items.join())).toEqual(['a,b', 'a,b']);
-  } finally {
-    await cluster.close();
-  }
+  const leader = await cluster.leader();
+  await leader.apply(utf8('a'));
+  await leader.snapshot();
+  await cluster.restart(leader);
+  await (await cluster.leader()).apply(utf8('b'));
+  await cluster.ensureSame();
+  expect(databases.map(({ items }) => items.join())).toEqual(['a,b', 'a,b']);
 });
 
 it('rejects a durable state machine in FakeRaft and the simulated cluster', () => {

@@ -1,5 +1,5 @@
 // Scripts for the documentation's claims that quorate behaves as Go does.
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -72,30 +72,26 @@ export const PARITY_SCRIPTS = {
 
   'reads peers.json': {
     async run({ driver }) {
-      const directory = await mkdtemp(join(tmpdir(), 'quorate-compare-'));
+      await using directory = await mkdtempDisposable(join(tmpdir(), 'quorate-compare-'));
       async function read(op: 'readPeersJSON' | 'readConfigJSON', text: string): Promise<unknown> {
-        const path = join(directory, 'peers.json');
+        const path = join(directory.path, 'peers.json');
         await writeFile(path, text);
         return driver.call({ op, path });
       }
-      try {
-        return {
-          trailingText: await read('readPeersJSON', '["a:1", "b:1"] and more'),
-          nullPeers: await read('readPeersJSON', 'null'),
-          nullConfig: await read('readConfigJSON', 'null'),
-          duplicate: await read('readPeersJSON', '["a:1", "a:1"]'),
-          emptyID: await read('readConfigJSON', '[{"address":"a:1"}]'),
-          emptyAddress: await read('readConfigJSON', '[{"id":"a"}]'),
-          noVoter: await read('readConfigJSON', '[{"id":"a","address":"a:1","non_voter":true}]'),
-          keys: await read(
-            'readConfigJSON',
-            '[{"ID":"x","id":"a","Address":"a:1","non_voter":null},' +
-              '{"id":"b","address":"b:1","NON_VOTER":true}]',
-          ),
-        };
-      } finally {
-        await rm(directory, { recursive: true });
-      }
+      return {
+        trailingText: await read('readPeersJSON', '["a:1", "b:1"] and more'),
+        nullPeers: await read('readPeersJSON', 'null'),
+        nullConfig: await read('readConfigJSON', 'null'),
+        duplicate: await read('readPeersJSON', '["a:1", "a:1"]'),
+        emptyID: await read('readConfigJSON', '[{"address":"a:1"}]'),
+        emptyAddress: await read('readConfigJSON', '[{"id":"a"}]'),
+        noVoter: await read('readConfigJSON', '[{"id":"a","address":"a:1","non_voter":true}]'),
+        keys: await read(
+          'readConfigJSON',
+          '[{"ID":"x","id":"a","Address":"a:1","non_voter":null},' +
+            '{"id":"b","address":"b:1","NON_VOTER":true}]',
+        ),
+      };
     },
   },
 

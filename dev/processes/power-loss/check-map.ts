@@ -40,13 +40,9 @@ export async function startMap(data: string, address: string, leader?: string) {
 
 /** Makes the next startup run its usual checks and then apply the log without a leader. */
 async function requestRecovery(directory: string): Promise<void> {
-  const store = await newWALStore({ path: join(directory, 'raft') });
+  await using store = await newWALStore({ path: join(directory, 'raft') });
   const request = { clusterID: 'f'.repeat(CLUSTER_ID_LENGTH), hasBegun: false };
-  try {
-    await writeRecord(store, RECOVERY, request);
-  } finally {
-    await store.close();
-  }
+  await writeRecord(store, RECOVERY, request);
 }
 
 /**

@@ -63,64 +63,57 @@ async function startService(directory: string) {
 it('rejects a user restore of a malformed snapshot without changing state', async () => {
   const directory = await temporaryDirectory(onTestFinished);
   const service = await startService(directory);
-  const { raft, machine, alone } = service;
-  try {
-    await service.leads();
-    await typed(raft, machine).apply(5);
-    const state = utf8('not what this service writes');
-    async function* data() {
-      yield state;
-    }
-    const known = { version: 1, id: 'from outside', index: 1, term: 1, peers: null } as const;
-    const configured = { configuration: alone, configurationIndex: 1, size: state.length };
-    const restore = raft.restore({ ...known, ...configured }, data());
-    await expect(restore).rejects.toMatchObject({ code: 'ERR_FSM_RESTORE' });
-    expect([raft.fatal, service.sum()]).toEqual([null, 5]);
-    expect(await service.snaps.list()).toEqual([]);
-    expect(await typed(raft, machine).apply(1)).toBe(6);
-  } finally {
-    await raft.shutdown();
+  await using raft = service.raft;
+  const { machine, alone } = service;
+  await service.leads();
+  await typed(raft, machine).apply(5);
+  const state = utf8('not what this service writes');
+  async function* data() {
+    yield state;
   }
+  const known = { version: 1, id: 'from outside', index: 1, term: 1, peers: null } as const;
+  const configured = { configuration: alone, configurationIndex: 1, size: state.length };
+  const restore = raft.restore({ ...known, ...configured }, data());
+  await expect(restore).rejects.toMatchObject({ code: 'ERR_FSM_RESTORE' });
+  expect([raft.fatal, service.sum()]).toEqual([null, 5]);
+  expect(await service.snaps.list()).toEqual([]);
+  expect(await typed(raft, machine).apply(1)).toBe(6);
 });
 
 it('rejects a malformed snapshot from a non-member without stopping the node', async () => {
   const directory = await temporaryDirectory(onTestFinished);
-  const nonMember = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, silentLogger);
+  await using nonMember = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, silentLogger);
   const service = await startService(directory);
-  const { raft, machine, address, alone, errors } = service;
-  try {
-    await service.leads();
-    await typed(raft, machine).apply(5);
-    await raft.snapshot();
-    await typed(raft, machine).apply(2);
-    const before = await service.snaps.list();
-    const state = utf8('not what this service writes');
-    const request = new InstallSnapshotRequest({
-      rpcHeader: { protocolVersion: 3, id: null, addr: null },
-      snapshotVersion: 1,
-      term: 1000,
-      leader: utf8(nonMember.localAddr()),
-      lastLogIndex: 1_000_000,
-      lastLogTerm: 1000,
-      configuration: encodeConfiguration(alone),
-      configurationIndex: 1,
-      size: state.length,
-    });
-    async function* data() {
-      yield state;
-    }
-    await expect(nonMember.installSnapshot('a', address, request, data())).rejects.toThrow(
-      /the state machine of server "a" cannot restore the snapshot of server/,
-    );
-    expect(errors).toContain('failed to restore snapshot');
-    expect([raft.fatal, raft.state()]).toEqual([null, RaftState.Follower]);
-    expect(await service.snaps.list()).toEqual(before);
-    await service.leads();
-    expect(await typed(raft, machine).apply(1)).toBe(8);
-  } finally {
-    await raft.shutdown();
-    await nonMember.close();
+  await using raft = service.raft;
+  const { machine, address, alone, errors } = service;
+  await service.leads();
+  await typed(raft, machine).apply(5);
+  await raft.snapshot();
+  await typed(raft, machine).apply(2);
+  const before = await service.snaps.list();
+  const state = utf8('not what this service writes');
+  const request = new InstallSnapshotRequest({
+    rpcHeader: { protocolVersion: 3, id: null, addr: null },
+    snapshotVersion: 1,
+    term: 1000,
+    leader: utf8(nonMember.localAddr()),
+    lastLogIndex: 1_000_000,
+    lastLogTerm: 1000,
+    configuration: encodeConfiguration(alone),
+    configurationIndex: 1,
+    size: state.length,
+  });
+  async function* data() {
+    yield state;
   }
+  await expect(nonMember.installSnapshot('a', address, request, data())).rejects.toThrow(
+    /the state machine of server "a" cannot restore the snapshot of server/,
+  );
+  expect(errors).toContain('failed to restore snapshot');
+  expect([raft.fatal, raft.state()]).toEqual([null, RaftState.Follower]);
+  expect(await service.snaps.list()).toEqual(before);
+  await service.leads();
+  expect(await typed(raft, machine).apply(1)).toBe(8);
 });
 
 it('refuses to start if the metadata of a required snapshot is corrupt', async () => {
