@@ -19,9 +19,9 @@ export type Ask = (address: ServerAddress) => Promise<Identity | Error>;
 export function askingOnce(local: LocalServer, signal: AbortSignal): Ask {
   const answers = new Map<ServerAddress, Promise<Identity | Error>>();
   return (address) => {
-    const answer = answers.get(address) ?? identify(local, address, signal).catch(asError);
-    answers.set(address, answer);
-    return answer;
+    return answers.getOrInsertComputed(address, () =>
+      identify(local, address, signal).catch(asError),
+    );
   };
 }
 

@@ -3,7 +3,6 @@ import {
   type RunningServer,
   SimulatedCluster,
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { MAX_ADDRESSES } from './seeds.ts';
 
@@ -59,7 +58,7 @@ describe('join', () => {
     const sim = new SimulatedCluster();
     const [a, b] = [await sim.found('a'), await sim.start('b')];
     const seeds = () => {
-      const answer = newDeferred<string[]>();
+      const answer = Promise.withResolvers<string[]>();
       b.process.setTimer(delayMs, () => answer.resolve([A]));
       return answer.promise;
     };

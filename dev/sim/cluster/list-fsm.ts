@@ -50,8 +50,7 @@ export class ListFSM implements CheckingFSM {
   }
 
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of reader) chunks.push(Uint8Array.from(chunk));
+    const chunks = await Array.fromAsync(reader, (chunk) => Uint8Array.from(chunk));
     [this.#start, this.applied] = JSON.parse(utf8ToString(concatBytes(chunks)));
   }
 }

@@ -57,8 +57,7 @@ export class Recording {
 
   /** Records a server's new state. */
   addState(atMs: number, server: Server): void {
-    const versions = this.#servers.get(server.id) ?? [];
-    this.#servers.set(server.id, versions);
+    const versions = this.#servers.getOrInsert(server.id, []);
     if (versions.at(-1)?.atMs === atMs) versions.pop();
     versions.push({ atMs, value: server });
   }
