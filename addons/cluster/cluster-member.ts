@@ -158,7 +158,7 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    * - not applied: `ERR_NOT_APPLIED`, whose `cause` is `ERR_UNKNOWN_REQUEST` if the leader has no such
    *   handler; `ERR_INVALID_COMMAND` or `ERR_COMMAND_TOO_LARGE` for the argument
    * - unknown: `ERR_OUTCOME_UNKNOWN`, or the error of an `apply` that the handler did not catch
-   * - applied: what the handler threw, with its name, message and code; `ERR_NOT_CLONEABLE`
+   * - applied: what the handler threw, with its name, message, code and `cause`; `ERR_NOT_CLONEABLE`
    *
    * @example
    * ```ts

@@ -18,7 +18,9 @@ async function start(localID: string) {
   const config = { ...defaultConfig(), localID, logger: silentLogger, freesSpace };
   const raft = await newRaft(config, fsm, store, store, snaps, transport);
   onTestFinished(() => raft.shutdown({ transferLeadership: false }));
-  return { disk, fsm, raft, address: transport.localAddr(), cluster: serveCluster(raft) };
+  const add = async (): Promise<void> => void (await cluster.apply(sizedCommand(Sized.Add), 0));
+  const cluster = serveCluster(raft, { calls: { add } });
+  return { disk, fsm, raft, address: transport.localAddr(), cluster };
 }
 
 it('fails a write as not applied on every server, without waiting for its timeout', async () => {
@@ -32,6 +34,7 @@ it('fails a write as not applied on every server, without waiting for its timeou
   for (const { cluster } of [a, b]) {
     const refused = { code: 'ERR_NOT_APPLIED', cause: { code: 'ERR_NO_SPACE' } };
     expect(await cluster.apply(sizedCommand(Sized.Add), 0).error()).toMatchObject(refused);
+    expect(await cluster.call('add', null, 0).error()).toMatchObject(refused);
     await cluster.apply(sizedCommand(Sized.Delete, 1), WAIT.timeout);
   }
   await a.cluster.readIndex();

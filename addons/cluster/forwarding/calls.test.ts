@@ -128,7 +128,7 @@ it('names the part of an argument or a result that cannot be copied', async () =
 
 it.each(CALLERS)("does not tell %s that a handler's doubtful write was applied", async (name) => {
   const servers = await three({ respond: () => Promise.withResolvers().promise });
-  expect(await servers[name].ask('write', 'x')).toBe('unknown ERR_OUTCOME_UNKNOWN');
+  expect(await servers[name].ask('write', 'x')).toBe('unknown ERR_OUTCOME_UNKNOWN ERR_TIMEOUT');
 });
 
 it.each(CALLERS)('aborts the signal when %s gives up, and after the return', async (name) => {

@@ -15,6 +15,8 @@ import { oncePerCause } from './write.ts';
 export const MAX_ENCODED_BYTES = MAX_RESPONSE_BYTES - 4096;
 /** A string of this length is certainly within the size limit. */
 const SHORT_TEXT_LENGTH = 1024;
+/** An error's name, message and code. */
+const ERROR_FIELDS = 3;
 /** Tags carry the values that plain MessagePack cannot. */
 export const TAGGED = { ...COMMAND_LIMITS, hasTags: true };
 
@@ -93,18 +95,25 @@ export function copyResponse(response: unknown): unknown {
   return isUnchanged ? response : decodeResponse(encodeResponse(response));
 }
 
-/** Returns a failure's code and message, and then the name, message and code of any `cause`. */
+/**
+ * Returns a failure's code and message, and then the name, message and code of any `cause`, and of
+ * that one's. The first is what a handler threw, and the second says why its command failed.
+ */
 export function encodeFailure(error: Error): unknown[] {
-  const cause = isError(error.cause) ? toArray(error.cause) : [];
-  return [codeOf(error) || 'ERR_REMOTE', error.message, ...cause].map((field) =>
+  const { cause } = error;
+  const causes = isError(cause) ? [cause, cause.cause].filter(isError).flatMap(toArray) : [];
+  return [codeOf(error) || 'ERR_REMOTE', error.message, ...causes].map((field) =>
     typeof field === 'string' ? truncateErrorText(field) : field,
   );
 }
 
 /** Reverses {@link encodeFailure}. */
-export function decodeFailure([code, message, ...cause]: readonly unknown[]): Error {
+export function decodeFailure([code, message, ...causes]: readonly unknown[]): Error {
   const error = receivedError(assertString('code', code), assertString('message', message));
-  return cause.length === 0 ? error : Object.assign(error, { cause: toError(cause) });
+  if (causes.length === 0) return error;
+  const cause = toError(causes);
+  if (causes.length > ERROR_FIELDS) cause.cause = toError(causes.slice(ERROR_FIELDS));
+  return Object.assign(error, { cause });
 }
 
 /** Returns the failure that a follower would receive. */
