@@ -76,13 +76,18 @@ export class SendWindow<Item extends WindowItem> {
     this.#urgent.push(item);
   }
 
-  /** Returns the next command if there is room for it. It is in flight until {@link finish}. */
-  take(): Item | undefined {
+  /**
+   * Returns the next command if there is room for it. It is in flight until {@link finish}.
+   *
+   * @param exceeds true if an urgent command needs no room
+   */
+  take(exceeds = false): Item | undefined {
     const { inFlightCommands, inFlightBytes } = this.#limits;
-    if (this.#inFlight >= inFlightCommands || this.#inFlightBytes >= inFlightBytes)
-      return undefined;
-    let item = this.#shift();
-    while (item?.isSettled === true) item = this.#shift();
+    const isFull = this.#inFlight >= inFlightCommands || this.#inFlightBytes >= inFlightBytes;
+    if (isFull && !exceeds) return undefined;
+    let item: Item | undefined;
+    do item = isFull ? this.#urgent.shift() : this.#shift();
+    while (item?.isSettled === true);
     if (item === undefined) return undefined;
     this.#inFlight += 1;
     this.#inFlightBytes += item.sizeBytes;

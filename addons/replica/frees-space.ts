@@ -3,10 +3,17 @@ import { COMMAND_LIMITS } from '../../internal/codec/msgpack-codec.ts';
 import { readValue } from '../../internal/codec/read-value.ts';
 import { decodeEntry } from './commands/entry.ts';
 import { type AnyMachine, decodeMachineCommand } from './commands/state-machine.ts';
-import { LOCKS } from './locks/lock-command.ts';
+import { LOCKS, parseLockCommand } from './locks/lock-command.ts';
 import { encodedValuesOf } from './map/encoded-values.ts';
 import { MapMachine } from './map/map-machine.ts';
 import { parseCommand } from './map/parse-command.ts';
+
+/** True for an entry that renews a lease, and has passed the leader's validation. */
+export function isRenewal(bytes: Uint8Array): boolean {
+  const entry = decodeEntry(bytes);
+  if (entry.kind !== 'command' || entry.machine !== LOCKS) return false;
+  return parseLockCommand(readValue(entry.data, COMMAND_LIMITS)).kind === 'renew';
+}
 
 /**
  * Returns the `Config.freesSpace` of a replica's node. While the disks are full, sessions, time and

@@ -1,3 +1,4 @@
+import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { onSmallDisk, SmallDisk } from '../../dev/fixtures/small-disk.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
@@ -18,12 +19,12 @@ function newList(): StateMachine & { readonly items: unknown[] } {
   };
 }
 
-/** Starts two voters, and fills both disks. */
-async function startFull() {
+/** Starts two voters, each on its own disk. */
+async function start(diskBytes: number) {
   const peers = { a: await freeAddress(), b: await freeAddress() };
   const servers = [];
   for (const id of ['a', 'b']) {
-    const disk = new SmallDisk(1000 * MIB);
+    const disk = new SmallDisk(diskBytes);
     const { store, snaps: snapshots } = await onSmallDisk(disk);
     const machines = { map: replicatedMap<string, string>(), list: newList() };
     const replica = await startReplica({
@@ -41,6 +42,12 @@ async function startFull() {
   }
   await servers[0]?.replica.init(WAIT.timeout);
   for (const { replica } of servers) await replica.apply({ set: ['old', 'value'] }, WAIT.timeout);
+  return servers;
+}
+
+/** Starts two voters, and fills both disks. */
+async function startFull() {
+  const servers = await start(1000 * MIB);
   for (const { disk } of servers) disk.otherBytes = 940 * MIB;
   for (const { replica } of servers) {
     await vi.waitFor(
@@ -71,4 +78,19 @@ it('refuses writes on every replica, keeps locks and deletions working, and resu
   for (const { disk } of servers) disk.otherBytes = 0;
   for (const { replica } of servers)
     await vi.waitFor(() => replica.machines.list.apply('add'), WAIT);
+}, 180_000);
+
+it('backs up the last snapshot if no new one fits, unless that lacks a write', async () => {
+  const [first] = await start(16 * MIB);
+  if (first === undefined) throw new Error('there is no replica');
+  const { replica, disk } = first;
+  await replica.apply({ set: ['old', '.'.repeat(2 * MIB)] }, 0);
+  await replica.raft?.snapshot();
+  disk.otherBytes = disk.freeBytes - 1.8 * MIB;
+  expect((await buffer(await replica.backup(0))).length).toBeGreaterThan(0);
+  await replica.apply({ delete: 'none' }, 0);
+  await expect(replica.backup(0)).rejects.toMatchObject({
+    code: 'ERR_STORE_FULL',
+    message: expect.stringContaining('quorate backup --stale'),
+  });
 }, 180_000);

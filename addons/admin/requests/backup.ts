@@ -1,11 +1,4 @@
-import {
-  errors,
-  type LogStore,
-  LogType,
-  type OpenSnapshot,
-  RaftState,
-  type SnapshotMeta,
-} from '../../../index.ts';
+import { errors, type OpenSnapshot, RaftState, type SnapshotMeta } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
@@ -17,7 +10,8 @@ import {
   objectOf,
   orNull,
 } from '../../../internal/validators.ts';
-import { hasCode, openState, reasonOf } from '../../../raft/internal.ts';
+import { hasCode, openState } from '../../../raft/internal.ts';
+import { assertLastSnapshotServes } from '../last-snapshot.ts';
 import { encodeOwnedBytes, readID, readNothing, readPrintable } from './bodies.ts';
 import { assertClusterID, ENQUEUE_TIMEOUT_MS } from './members.ts';
 import {
@@ -88,14 +82,6 @@ class Download implements Stream {
   }
 }
 
-/** True if the log shows that no command changed the state after entry `from`, up to entry `to`. */
-async function hasNoCommands(logs: LogStore, from: number, to: number): Promise<boolean> {
-  for (let index = from + 1; index <= to; index += 1) {
-    if ((await logs.getLog(index)).type === LogType.LogCommand) return false;
-  }
-  return true;
-}
-
 async function takeSnapshot(target: AdminTarget, index: number | null): Promise<void> {
   const raft = requireNode(target);
   if (index !== null) await raft.waitForApplied(index, CATCH_UP_MS);
@@ -107,12 +93,7 @@ async function takeSnapshot(target: AdminTarget, index: number | null): Promise<
     const [newest] = await target.snapshots.list();
     if (newest !== undefined && newest.index >= (index ?? 0)) return;
   }
-  if (error === null) return;
-  const [newest] = reasonOf(error).code === 'ERR_STORE_FULL' ? await target.snapshots.list() : [];
-  if (newest === undefined) throw error;
-  if (index === null || (await hasNoCommands(target.logs, newest.index, index))) return;
-  const advice = 'add disk space, try another server, or add --stale to save its last snapshot';
-  throw new RaftError('ERR_STORE_FULL', `${error.message}: ${advice}`, { cause: error });
+  if (error !== null) await assertLastSnapshotServes(error, target, index, 'add --stale');
 }
 
 /**

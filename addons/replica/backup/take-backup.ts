@@ -2,13 +2,14 @@ import { errors, type Raft } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { clockOf, hasCode, openState } from '../../../raft/internal.ts';
+import { assertLastSnapshotServes } from '../../admin/last-snapshot.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { RunnerParts } from '../runner-parts.ts';
 import { backupState } from './backup-state.ts';
 
 /** The replica components needed to take a backup. */
 interface BackupOptions
-  extends Pick<RunnerParts, 'cluster' | 'config' | 'snapshots' | 'writeArchive'> {
+  extends Pick<RunnerParts, 'cluster' | 'config' | 'logs' | 'snapshots' | 'writeArchive'> {
   readonly node: Readonly<LocalNode>;
   /** Waits until the replica has applied all committed entries. */
   readonly sync: () => Promise<void>;
@@ -37,9 +38,11 @@ export async function takeBackup(options: BackupOptions): Promise<AsyncIterable<
   const { access } = await afterSync(async (raft) => {
     // Durable state is read in place, so a checkpoint would only delay the first byte.
     if (raft.access.fullSnapshots !== null) return raft;
+    const { fsmIndex } = raft.status();
     const error = await raft.snapshot().error();
     // If nothing is new, the snapshot that this process started from contains every write.
-    if (error !== null && !(error instanceof errors.ErrNothingNewToSnapshot)) throw error;
+    if (error === null || error instanceof errors.ErrNothingNewToSnapshot) return raft;
+    await assertLastSnapshotServes(error, options, fsmIndex, 'run "quorate backup --stale"');
     return raft;
   });
   const open = () => openState(access, snapshots, { convert: backupState });

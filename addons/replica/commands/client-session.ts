@@ -25,7 +25,7 @@ export interface Command {
   readonly data: Uint8Array;
   /** See {@link SessionCommand.token}. Default: none. */
   readonly token?: number | undefined;
-  /** If true, the command is sent ahead of other queued commands. Default: false. */
+  /** If true, the command is sent ahead of queued commands, even if the window is full. Default: false. */
   readonly isUrgent?: boolean;
 }
 
@@ -254,7 +254,7 @@ export class ClientSession {
       });
     }
     while (this.#state === 'open') {
-      const pending = this.#window.take();
+      const pending = this.#window.take(true);
       if (pending === undefined) break;
       pending.isSent = true;
       this.#inFlight.push(pending);

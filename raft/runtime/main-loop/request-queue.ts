@@ -113,6 +113,14 @@ export class RequestQueue<T extends QueuedRequest> {
     return this.#requests.at(0);
   }
 
+  /** Yields the queued requests, from the last to the next. */
+  *newestFirst(): Generator<T, undefined> {
+    for (let at = this.#requests.length - 1; at >= 0; at -= 1) {
+      const request = this.#requests.at(at);
+      if (request?.isCanceled === false) yield request;
+    }
+  }
+
   /** Removes and returns the next request. */
   dequeue(): T | undefined {
     for (
