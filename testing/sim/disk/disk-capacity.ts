@@ -1,4 +1,4 @@
-import type { DiskSpace } from '../../../internal/files/disk-space.ts';
+import { type DiskSpace, reserveOf } from '../../../internal/files/disk-space.ts';
 import type { Log } from '../../../raft/ports/log.ts';
 import type { LogSpace } from '../../../raft/ports/space.ts';
 import type { DiskImage } from './disk-image.ts';
@@ -7,11 +7,15 @@ import type { FileTree } from './file-tree.ts';
 /** What a model store needs for an entry besides its data. */
 const RECORD_BYTES = 48;
 
+/** A server has acted on one measurement when it begins the next, and a WAL may take two at once. */
+const MEASUREMENTS_TO_NOTICE = 3;
+
 /** What takes space on a disk. */
 interface Contents {
   readonly files: FileTree;
   /** The log of a model store. */
   readonly visible: DiskImage;
+  readonly isIdle: boolean;
 }
 
 function sizeOf(log: Log | undefined): number {
@@ -23,8 +27,10 @@ export class DiskCapacity {
   totalBytes: number;
   /** The space that other programs use. */
   otherBytes = 0;
-  /** How often the disk was measured. */
+  /** How often the log store has measured the disk. */
   measurements = 0;
+  /** See {@link takeAtOnce}. */
+  #yieldsUntil: number | null = null;
   readonly #contents: Contents;
   readonly #overflowed: (missingBytes: number) => void;
   #storeFileBytes = 0;
@@ -41,8 +47,30 @@ export class DiskCapacity {
     return this.totalBytes - this.otherBytes - usedBytes;
   }
 
+  /** The disk as a model store sees it. */
+  get space(): LogSpace {
+    const reusableBytes = Math.max(0, this.#storeFileBytes - this.#logBytes());
+    return { ...this.measure(), reusableBytes };
+  }
+
+  /**
+   * Has another program take everything but the reserve. No server survives losing the space of the
+   * writes that it admits before it has measured again, so where those need more than half of the
+   * reserve, the program gives that back.
+   */
+  takeAtOnce(): void {
+    this.otherBytes += Math.max(0, this.freeBytes - reserveOf(this));
+    this.#yieldsUntil = this.measurements + MEASUREMENTS_TO_NOTICE;
+  }
+
   /** Call this after a file has grown. */
   check(): void {
+    if (this.#yieldsUntil !== null) {
+      this.otherBytes -= Math.min(
+        this.otherBytes,
+        Math.max(0, reserveOf(this) / 2 - this.freeBytes),
+      );
+    }
     const { freeBytes } = this;
     if (freeBytes < 0) this.#overflowed(-freeBytes);
   }
@@ -54,14 +82,15 @@ export class DiskCapacity {
   }
 
   measure(): DiskSpace {
-    this.measurements += 1;
     return { device: 0, totalBytes: this.totalBytes, freeBytes: Math.max(0, this.freeBytes) };
   }
 
-  /** Measures the disk for a model store. */
+  /** Measures the disk for a log store. */
   measureLog(): LogSpace {
-    const reusableBytes = Math.max(0, this.#storeFileBytes - this.#logBytes());
-    return { ...this.measure(), reusableBytes };
+    this.measurements += 1;
+    const hasNoticed = this.measurements >= (this.#yieldsUntil ?? 0) && this.#contents.isIdle;
+    if (hasNoticed) this.#yieldsUntil = null;
+    return this.space;
   }
 
   #logBytes(): number {

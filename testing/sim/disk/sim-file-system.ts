@@ -6,6 +6,7 @@ import type {
   ReadableFile,
   WritableFile,
 } from '../../../internal/files/file-system.ts';
+import { LOG_DIRECTORY } from '../../../store/wal/manifest.ts';
 import { SLOW_WRITE_MS } from '../world/delays.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import type { SimDisk } from './disk.ts';
@@ -34,7 +35,7 @@ function parentOf(path: string): string {
  */
 export class SimFileSystem implements EditableFileSystem {
   /** Only a small disk can be measured. */
-  readonly measure?: () => Promise<DiskSpace>;
+  readonly measure?: (path: string) => Promise<DiskSpace>;
   readonly #disk: SimDisk;
   readonly #process: SimProcess;
   readonly #readDelayMs: number;
@@ -47,8 +48,8 @@ export class SimFileSystem implements EditableFileSystem {
     this.#readDelayMs = readDelayMs;
     const { capacity } = disk;
     if (capacity === null) return;
-    this.measure = async () => {
-      const space = capacity.measure();
+    this.measure = async (path) => {
+      const space = path.endsWith(LOG_DIRECTORY) ? capacity.measureLog() : capacity.measure();
       await process.sleep(READ_MS);
       return space;
     };

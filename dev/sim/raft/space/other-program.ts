@@ -6,6 +6,7 @@ import type { SupervisedCluster } from '../../../../testing/sim/world/supervised
 
 const MAX_STEP_MS = 100;
 const RELEASE_PROBABILITY = 0.05;
+const AT_ONCE_PROBABILITY = 0.05;
 
 function isWritingSnapshot({ files }: SimDisk): boolean {
   return (
@@ -16,9 +17,9 @@ function isWritingSnapshot({ files }: SimDisk): boolean {
 }
 
 /**
- * Fills a disk up to its reserve and empties it again, until the fault phase ends. No server can
- * survive losing space that its writes already count on. The program therefore takes half of the
- * rest at a time, and waits until the server has measured the disk and is not writing to it.
+ * Fills a disk up to its reserve and empties it again, until the fault phase ends. It takes all at
+ * once, at any moment, or else in halves. A half never has to be given back, because the server has
+ * measured the disk since the last one, and is not writing to it.
  */
 export function runOtherProgram(cluster: SupervisedCluster, disk: SimDisk, random: Random): void {
   const { capacity } = disk;
@@ -27,6 +28,7 @@ export function runOtherProgram(cluster: SupervisedCluster, disk: SimDisk, rando
   const step = (): void => {
     cluster.later(randomInteger(random, 1, MAX_STEP_MS), step);
     if (random.next() < RELEASE_PROBABILITY) capacity.otherBytes = 0;
+    else if (random.next() < AT_ONCE_PROBABILITY) capacity.takeAtOnce();
     else if (capacity.measurements > measurements && disk.isIdle && !isWritingSnapshot(disk)) {
       capacity.otherBytes += Math.max(0, capacity.freeBytes - reserveOf(capacity)) >> 1;
       measurements = capacity.measurements;

@@ -12,6 +12,7 @@ import type { SpacePlan } from './space-plan.ts';
 
 /** Fraction of the otherwise ordinary runs that have small disks. */
 const SMALL_DISK_FRACTION = 0.05;
+const UNEVEN_FRACTION = 0.15;
 /** Every size is divided by this, to keep a run cheap. */
 const SCALE = 128;
 const MIB = 2 ** 20 / SCALE;
@@ -31,16 +32,17 @@ function drawPlan(random: Random): SpacePlan {
     commandBytes: oneOf(random, [1, 2, 4]) * MIB,
     clients: oneOf(random, [4, 16, 32]),
     maxLogBytes: oneOf(random, [256, 256, 16]) * MIB,
+    isUneven: random.next() < UNEVEN_FRACTION,
   };
 }
 
-function drawDisks(random: Random): Partial<Profile> {
+function drawDisks(random: Random, { isUneven }: SpacePlan): Partial<Profile> {
   const { trailingLogs, snapshotInterval, snapshotThreshold } = defaultConfig();
   const retention = { trailingLogs, snapshotIntervalMs: snapshotInterval, snapshotThreshold };
   return {
     ...(random.next() < 0.7 && retention),
     nodes: oneOf(random, [3, 3, 3, 3, 1, 2, 5]),
-    diskBytes: oneOf(random, [128, 128, 256]) * MIB,
+    diskBytes: oneOf(random, isUneven ? [256] : [128, 128, 256]) * MIB,
     segmentBytes: oneOf(random, [0, 8 * MIB]),
     limits: scaledLimits(),
     maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES / SCALE,
@@ -60,11 +62,12 @@ export function hasSmallDisks(seed: number): boolean {
 /** Returns the options of a run that writes more than its disks hold. `fixed` overrides its plan. */
 export function smallDiskRun(seed: number, fixed: Partial<SpacePlan> = {}): SimulationOptions {
   const random = randomStreams(seed)('small disk run');
+  const space = { ...drawPlan(random), ...fixed };
   return {
     seed,
     durationMs: DURATION_MS,
-    space: { ...drawPlan(random), ...fixed },
-    profile: drawDisks(random),
+    space,
+    profile: drawDisks(random, space),
     // Frequent faults would keep the disks from filling.
     faultIntervalMs: oneOf(random, [250, 500, 1500]),
     durableShare: drawDurableShare(seed),

@@ -4,6 +4,7 @@ import type { DiskCapacity } from '../../../../testing/sim/disk/disk-capacity.ts
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import type { Calls } from '../clients/calls.ts';
+import { isBacklogTooLarge } from './backlog.ts';
 import { BulkClients, isDeletion } from './bulk-clients.ts';
 import { runOtherProgram } from './other-program.ts';
 import type { SpacePlan } from './space-plan.ts';
@@ -49,13 +50,14 @@ export class SmallDisks {
     this.#clients.start();
     const all = this.#cluster.nodes;
     const one = oneOf(this.#random, all);
+    if (this.#plan.isUneven && one?.disk.capacity) one.disk.capacity.totalBytes /= 2;
     const crowded = { none: [], one: one ? [one] : [], all }[this.#plan.crowded];
     for (const { disk } of crowded) runOtherProgram(this.#cluster, disk, this.#random);
   }
 
   /** Call this once the faults have stopped. It leaves the cluster with room. */
   async recover(waitFor: WaitFor): Promise<void> {
-    const expect = async (what: string, attempt: (done: () => void) => void): Promise<void> => {
+    const succeeds = async (attempt: (done: () => void) => void): Promise<boolean> => {
       let isDone = false;
       const retry = (): void => {
         if (isDone) return;
@@ -65,13 +67,22 @@ export class SmallDisks {
         this.#cluster.world.scheduler.schedule(RETRY_MS, retry);
       };
       retry();
-      if (!(await waitFor(() => isDone))) this.#violated('liveness-on-small-disks', what);
+      const hasSucceeded = await waitFor(() => isDone);
+      isDone = true;
+      return hasSucceeded;
+    };
+    const expect = async (what: string, attempt: (done: () => void) => void): Promise<void> => {
+      if (!(await succeeds(attempt))) this.#violated('liveness-on-small-disks', what);
     };
     this.#checkRefusals();
-    // A read needs a commit in the leader's term, so a majority must be able to store the backlog.
+    if (!(await succeeds((done) => this.#read(done)))) {
+      const { exemptions } = this.#cluster.world.checker.facts;
+      if (isBacklogTooLarge(this.#cluster)) exemptions.add('backlog-too-large');
+      else this.#violated('liveness-on-small-disks', 'no read succeeded on full disks');
+    }
     for (const capacity of this.#capacities()) capacity.otherBytes = 0;
-    await expect('no read succeeded on full disks', (done) => this.#read(done));
-    const { remedy } = this.#plan;
+    // A follower that has filled its reserve cannot take the snapshot that a deletion needs.
+    const remedy = this.#plan.isUneven ? 'enlarge' : this.#plan.remedy;
     this.#cluster.world.write?.('--', `remedy: ${remedy}`);
     if (remedy === 'delete') {
       await expect('deletions did not succeed', (done) => this.#clients.deleteSome() && done());

@@ -12,4 +12,6 @@ export interface SpacePlan {
   readonly clients: number;
   /** `Config.maxLogBytes`. */
   readonly maxLogBytes: number;
+  /** True if one disk has half the size, so that the state outgrows it first. */
+  readonly isUneven: boolean;
 }

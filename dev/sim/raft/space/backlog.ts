@@ -1,0 +1,47 @@
+import { reserveOf } from '../../../../internal/files/disk-space.ts';
+import { votersOf } from '../../../../raft/configuration.ts';
+import { sizeOf } from '../../../../raft/runtime/log/entries.ts';
+import type { SimDisk } from '../../../../testing/sim/disk/disk.ts';
+import type { DiskImage } from '../../../../testing/sim/disk/disk-image.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+
+/** True if the disk holds what it lacks of `leader`, and the quarter of its reserve for votes. */
+function canCatchUp({ capacity, visible }: SimDisk, leader: DiskImage): boolean {
+  if (capacity === null) return true;
+  const sizes: number[] = [];
+  let index = leader.lastIndex;
+  const isShared = (): boolean => {
+    const term = leader.termAt(index);
+    return index === 0 || (term !== undefined && visible.termAt(index) === term);
+  };
+  for (; !isShared(); index -= 1) {
+    const entry = leader.entry(index);
+    if (entry === undefined) break;
+    sizes.push(sizeOf(entry));
+  }
+  const snapshot = leader.snapshots.find(({ meta }) => meta.index === leader.snapshotIndex);
+  const needsSnapshot = !isShared() && visible.snapshotIndex < leader.snapshotIndex;
+  if (needsSnapshot) sizes.length = Math.max(0, leader.lastIndex - leader.snapshotIndex);
+  const logBytes = sizes.reduce((sum, bytes) => sum + bytes, 0);
+  const snapshotBytes = needsSnapshot ? (snapshot?.bytes.length ?? 0) : 0;
+  const { freeBytes, reusableBytes } = capacity.space;
+  const leftBytes = freeBytes - snapshotBytes;
+  const reserveBytes = reserveOf(capacity);
+  if (snapshotBytes > 0 && leftBytes < reserveBytes / 16) return false;
+  return logBytes === 0 || leftBytes + reusableBytes - logBytes >= reserveBytes / 4;
+}
+
+/**
+ * True if there is a leader, but no running majority has the space for its log. A read needs a commit in the
+ * leader's term, which is then impossible in any implementation.
+ */
+export function isBacklogTooLarge(cluster: SupervisedCluster): boolean {
+  const leader = cluster.newestLeader();
+  if (!leader?.raft) return false;
+  const voters = votersOf(leader.raft.getConfiguration().configuration());
+  const running = cluster.nodes.filter(({ raft, hasStopped }) => raft !== null && !hasStopped);
+  const able = voters.filter(({ id }) =>
+    running.some((node) => node.id === id && canCatchUp(node.disk, leader.disk.visible)),
+  );
+  return able.length <= voters.length / 2;
+}
