@@ -1,3 +1,4 @@
+import { assert } from '../assert.ts';
 import type { Decoder } from './decode.ts';
 import { Encoder } from './encode.ts';
 import { MsgpackError } from './error.ts';
@@ -8,7 +9,7 @@ export interface Field<T> {
   readonly write: (to: Encoder, from: T) => void;
   readonly read: (from: Decoder, into: T) => void;
   /** Returns true to omit the field: for quorate extensions and Go's `omitempty` fields. */
-  readonly isAbsent?: (from: T) => boolean;
+  readonly isAbsent?: ((from: T) => boolean) | undefined;
 }
 
 /** An unsigned integer field. */
@@ -99,12 +100,16 @@ export type Draft<T> = { -readonly [K in keyof T]: T[K] };
 
 interface KeyedField<T> extends Field<T> {
   readonly encodedKey: Uint8Array;
+  /** Its own bit if it is optional, and else 0. */
+  readonly bit: number;
 }
 
-function withEncodedKey<T>(field: Field<T>): KeyedField<T> {
+function withEncodedKey<T>(field: Field<T>, bit: number): KeyedField<T> {
   const key = new Encoder(32);
   key.string(field.key);
-  return { ...field, encodedKey: key.finish() };
+  // One shape for all fields keeps the loops over them fast.
+  const { write, read, isAbsent } = field;
+  return { key: field.key, write, read, isAbsent, encodedKey: key.finish(), bit };
 }
 
 /**
@@ -115,20 +120,31 @@ function withEncodedKey<T>(field: Field<T>): KeyedField<T> {
 export class Struct<T> {
   readonly #declared: readonly KeyedField<T>[];
   readonly #sorted: readonly KeyedField<T>[];
+  readonly #optional: readonly KeyedField<T>[];
 
   /** @param fields in Go's declaration order; extension fields may appear anywhere */
   constructor(fields: readonly Field<T>[]) {
-    const keyed = fields.map(withEncodedKey);
+    const optional = fields.filter(({ isAbsent }) => isAbsent !== undefined);
+    assert(optional.length < 31, 'a struct has too many optional fields');
+    const keyed = fields.map((one) =>
+      withEncodedKey(one, one.isAbsent ? 1 << optional.indexOf(one) : 0),
+    );
+    this.#optional = keyed.filter(({ bit }) => bit !== 0);
     this.#declared = keyed.filter(({ isAbsent }) => isAbsent === undefined);
     this.#sorted = keyed.sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
   write(to: Encoder, value: T): void {
+    let absent = 0;
     let count = this.#sorted.length;
-    for (const field of this.#sorted) if (field.isAbsent?.(value)) count -= 1;
+    for (const field of this.#optional) {
+      if (!field.isAbsent?.(value)) continue;
+      absent |= field.bit;
+      count -= 1;
+    }
     to.mapHeader(count);
     for (const field of this.#sorted) {
-      if (field.isAbsent?.(value)) continue;
+      if (absent & field.bit) continue;
       to.verbatim(field.encodedKey);
       field.write(to, value);
     }
