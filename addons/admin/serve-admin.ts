@@ -70,7 +70,7 @@ export function adminProtocol(target: Omit<AdminTarget, 'dialer'>, more?: Extens
  * Enables the admin API, health gauges and state-change logging until the node stops. Call it right
  * after `newRaft`; replicas and `serveCluster` do this automatically. No Go equivalent.
  *
- * - The Raft port accepts requests from the `quorate` CLI; see SECURITY.md for access control.
+ * - The Raft port accepts requests from the `quorate` CLI; see `SECURITY.md` for access control.
  *   `QUORATE_ADMIN_TOKEN` is read once, during this call. The API requires a `NetworkTransport`:
  *   with any other transport, the node logs a warning and enables only gauges and logging.
  * - Gauges such as `raft.has_leader` are registered on the node's meter.

@@ -19,6 +19,16 @@ export function linkNames(url: string, html: string, targets: ReadonlyMap<string
   });
 }
 
+/** Links the error code that begins an anchored row to the page in `classes`, if it has one. */
+export function linkErrorRows(
+  url: string,
+  html: string,
+  classes: ReadonlyMap<string, string>,
+): string {
+  const firstCell = /(?<=<tr id="\w+"><td>)<code>\w+<\/code>/g;
+  return html.replace(firstCell, (code) => linkNames(url, code, classes));
+}
+
 const PAPER = 'https://raft.github.io/raft.pdf';
 const THESIS = 'https://web.stanford.edu/~ouster/cgi-bin/papers/OngaroPhD.pdf';
 

@@ -35,6 +35,8 @@ function labelCells({ tokens }: { tokens: Token[] }): void {
 /** Adds the site's rules to TypeDoc's Markdown parser. */
 export function extendMarkdown(app: Application): void {
   app.options.setValue('markdownItLoader', (parser) => {
+    // Otherwise a file name such as SECURITY.md is taken for a domain.
+    parser.linkify.set({ fuzzyLink: false, fuzzyEmail: false });
     parser.core.ruler.push('code', keepCodeInHeadings);
     parser.core.ruler.push('labels', labelCells);
   });

@@ -19,7 +19,7 @@ import { addErrorExamples, addExamples } from './examples.ts';
 import { addGoNotes, findGoNames, type GoNames } from './go-names.ts';
 import { groupByTask } from './groups.ts';
 import { addGuides, type Guide } from './guides.ts';
-import { anchorRows, linkCitations, linkNames } from './links.ts';
+import { anchorRows, linkCitations, linkErrorRows, linkNames } from './links.ts';
 import { extendMarkdown } from './markdown.ts';
 import { mergeRaftNode } from './raft-node.ts';
 import {
@@ -54,11 +54,26 @@ function links(context: DefaultThemeRenderContext, targets: Record<string, strin
   return JSX.createElement('div', { class: 'shortcuts' }, anchors);
 }
 
+/** Returns the classes and constants that correspond to Go's errors. */
+function errorsOf(project: ProjectReflection): Reflection[] {
+  return project
+    .getReflectionsByKind(ReflectionKind.SomeExport)
+    .filter(({ name }) => /^Err[A-Z]/.test(name));
+}
+
+/** Returns the page of each error code that has one: `ERR_NOT_LEADER` is `ErrNotLeader`. */
+function errorPages(project: ProjectReflection, router: Router): Map<string, string> {
+  const codeOf = ({ name }: Reflection) => name.replace(/\B[A-Z]/g, '_$&').toUpperCase();
+  return new Map(errorsOf(project).map((symbol) => [codeOf(symbol), router.getFullUrl(symbol)]));
+}
+
 /** Returns the auto-link targets for error codes, Go-compatible errors and guide paths. */
 function linkTargets(project: ProjectReflection, guides: readonly Guide[], router: Router) {
   const targets = new Map<string, string>();
-  for (const symbol of project.getReflectionsByKind(ReflectionKind.SomeExport)) {
-    if (/^Err[A-Z]/.test(symbol.name)) targets.set(symbol.name, router.getFullUrl(symbol));
+  for (const symbol of errorsOf(project)) {
+    const url = router.getFullUrl(symbol);
+    targets.set(symbol.name, url);
+    if (symbol.parent?.name === 'errors') targets.set(`errors.${symbol.name}`, url);
   }
   for (const { path, url, text } of guides) {
     targets.set(path, url);
@@ -94,6 +109,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   let pinned: PinnedResults = new Map();
   let targets = new Map<string, string>();
   let guideTargets = new Map<string, string>();
+  let errorClasses = new Map<string, string>();
 
   class SiteRouter extends KindRouter {
     protected override getIdealBaseName(reflection: Reflection): string {
@@ -130,6 +146,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   renderer.on(RendererEvent.BEGIN, ({ project }) => {
     if (!renderer.router) return;
     targets = linkTargets(project, guides, renderer.router);
+    errorClasses = errorPages(project, renderer.router);
     for (const { path, url } of sources) targets.set(path, url);
     // In a docstring, `Config` may be the name of a Go type.
     guideTargets = new Map([...targets, ...optionTargets(project, renderer.router)]);
@@ -154,8 +171,11 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   renderer.on(PageEvent.END, (page) => {
     // TypeDoc links to the README by directory, which does not work over file://.
     const html = (page.contents ?? '').replace(/href="((?:\.\.?\/)+)(?=[#"])/g, '$&index.html');
-    const names = guides.some(({ url }) => url === page.url) ? guideTargets : targets;
-    page.contents = linkNames(page.url, linkCitations(anchorRows(html)), names);
+    const guide = guides.find(({ url }) => url === page.url);
+    let linked = linkCitations(anchorRows(html));
+    // Elsewhere, a code links to its row on this page.
+    if (guide?.path === ERRORS_GUIDE) linked = linkErrorRows(page.url, linked, errorClasses);
+    page.contents = linkNames(page.url, linked, guide ? guideTargets : targets);
   });
   return urls;
 }

@@ -10,6 +10,39 @@ function pinRank(query, result) {
   return rank === -1 ? positions.length : rank;
 }
 
+// How well a variable's name suggests a symbol's owner, such as "quorate/cluster.ClusterMember".
+function resemblance(variable, owner) {
+  const [module, type = ''] = owner.toLowerCase().split('.');
+  const name = variable.toLowerCase();
+  if (name === type) return 4;
+  if (name.length < 3) return 0;
+  return (type.includes(name) ? 2 : 0) + (module.endsWith(name) ? 1 : 0);
+}
+
+// The index has no word such as "cluster.join", so add the symbols that are named "join". Those
+// whose owner resembles "cluster" come first, and the others last.
+function withMembers(query, rows, results) {
+  const [, variable, member] = query.match(/(\w+)\??\.(\w+)$/) ?? [];
+  // A metric's name, such as "raft.apply", has the same form.
+  if (member === undefined || rows.some(({ name }) => name === query)) return results;
+  const members = rows
+    .map(({ name, parent = '' }, ref) => ({ name, parent, ref: String(ref), score: 0 }))
+    .filter(({ name, parent }) => name === member && /^quorate\S*$/.test(parent))
+    .map((result) => ({ ...result, resemblance: resemblance(variable, result.parent) }))
+    .sort((first, second) => first.parent.length - second.parent.length);
+  const isNew = ({ ref }, others) => !others.some((other) => other.ref === ref);
+  const likely = members.filter((result) => result.resemblance > 0);
+  const found = [...likely, ...results.filter((result) => isNew(result, likely))];
+  return [...found, ...members.filter((result) => isNew(result, found))];
+}
+
+function compareResults(query, first, second) {
+  return (
+    pinRank(query, first) - pinRank(query, second) ||
+    (second.resemblance ?? 0) - (first.resemblance ?? 0)
+  );
+}
+
 // Splits and trims words as the index does, and escapes lunr's query syntax. Whole words rank above
 // parts of words, or "disk full" would find "Diskless workers" first.
 function toLunrQuery(text) {
@@ -74,6 +107,11 @@ export function editSearchScript(siteDirectory: string, pinned: PinnedResults): 
   );
   edit(/(\w+)\.split\(" "\)\.map\([^;]*?\.join\(" "\)/, (_, query) => `toLunrQuery(${query})`);
   edit(
+    /(toLunrQuery\((\w+)\);\w+=)((\w+)\.index\.search\(\w+\))/,
+    (_, before, query, search, state) =>
+      `${before}withMembers(${query},${state}.data.rows,${search})`,
+  );
+  edit(
     /\w+\.addEventListener\("input",\w+\(\(\)=>\{(\w+\((\w+),(\w+),\w+,\w+\))\},200\)\)/,
     (listen, search, results, input) =>
       `${listen},openFirstResultOnEnter(${input},${results},()=>${search})`,
@@ -84,11 +122,10 @@ export function editSearchScript(siteDirectory: string, pinned: PinnedResults): 
     (load) =>
       `${load},document.getElementById('tsd-search-input').dispatchEvent(new Event('indexload'))`,
   );
-  // After the sort by score, move the pinned results to the top.
+  // After the sort by score, move the pinned results and the likely members to the top.
   edit(
     /(\w+)=\w+\.value\.trim\(\).*?\.sort\(\(\w+,\w+\)=>\w+\.score-\w+\.score\)/s,
-    (search, query) =>
-      `${search}.sort((first, second) => pinRank(${query}, first) - pinRank(${query}, second))`,
+    (search, query) => `${search}.sort((first, second) => compareResults(${query}, first, second))`,
   );
   script += `\nconst pinnedResults = new Map(${JSON.stringify([...pinned])});\n${HELPERS}`;
   writeFileSync(path, script);
