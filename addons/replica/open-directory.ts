@@ -12,7 +12,10 @@ const RETAINED_SNAPSHOTS = 2;
 /** Returns the store's path within a replica's data directory. */
 export const storePath = (data: string): string => join(data, 'raft');
 
-/** Deletes the unfinished snapshots of a closed store. Rejects if the directory is in use. */
+/**
+ * Deletes the unfinished snapshots of a closed store. Rejects if the directory is in use. A Raft
+ * node leaves this to the operator, because its log store does not know where the snapshots are.
+ */
 async function removeUnfinishedSnapshots(data: string, logger: Logger | null): Promise<void> {
   const lock = await DirectoryLock.acquire(storePath(data));
   try {
