@@ -43,8 +43,8 @@ const readFault = oneOf('refused', 'request-lost', 'response-lost');
 /**
  * A test double for code that uses a `ClusterMember`. It follows the role and the configuration of
  * a {@link FakeRaft}, whose FSM also receives the commands of a follower. Its own handlers answer its
- * calls, whoever leads. Instead of waiting for a
- * leader, a call fails at once, as it would at its timeout. `join` succeeds, and `init` fails.
+ * calls, whichever server leads. Instead of waiting for a leader, a call fails at once, as it would
+ * at its timeout. `join` succeeds, and `init` fails.
  *
  * @example
  * ```ts

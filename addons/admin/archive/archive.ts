@@ -77,7 +77,7 @@ export async function* writeArchive(backup: Backup): AsyncGenerator<Uint8Array, 
   addAll().then(controller.finalize).catch(controller.error);
   const gzip = createGzip({ ...ZLIB_OPTIONS, level: GZIP_LEVEL });
   compress(readable, gzip).catch((error: unknown) => gzip.destroy(asError(error)));
-  // zlib goes on writing to the buffer of a chunk that it has already returned.
+  // zlib keeps writing to the buffer of a chunk that it has already returned.
   for await (const chunk of gzip) yield unpooledCopy(chunk);
 }
 

@@ -93,7 +93,7 @@ function assertNoneForeign(newestFirst: readonly SnapshotMeta[], owner: Owner): 
 
 /**
  * Rejects with `ERR_SNAPSHOT_PATH` if a running node's store has a snapshot of another cluster. Call
- * it before storing a snapshot, which makes the store delete older ones, whoever wrote them.
+ * it before storing a snapshot, which makes the store delete older ones, of any cluster.
  *
  * @param clusterID the leader's ID, for a node that has none yet
  */
