@@ -24,7 +24,7 @@ function scaledLimits(): NodeLimits {
   return { ...NODE_LIMITS, ...scaled };
 }
 
-function drawPlan(random: Random): SpacePlan {
+function drawPlan(random: Random, hasDatabases: boolean): SpacePlan {
   return {
     load: oneOf(random, ['rewrites', 'grows', 'grows'] as const),
     crowded: oneOf(random, ['none', 'none', 'one', 'all'] as const),
@@ -33,6 +33,7 @@ function drawPlan(random: Random): SpacePlan {
     clients: oneOf(random, [4, 16, 32]),
     maxLogBytes: oneOf(random, [256, 256, 16]) * MIB,
     isUneven: random.next() < UNEVEN_FRACTION,
+    hasDatabases,
   };
 }
 
@@ -62,7 +63,8 @@ export function hasSmallDisks(seed: number): boolean {
 /** Returns the options of a run that writes more than its disks hold. `fixed` overrides its plan. */
 export function smallDiskRun(seed: number, fixed: Partial<SpacePlan> = {}): SimulationOptions {
   const random = randomStreams(seed)('small disk run');
-  const space = { ...drawPlan(random), ...fixed };
+  const durableShare = drawDurableShare(seed);
+  const space = { ...drawPlan(random, durableShare > 0), ...fixed };
   return {
     seed,
     durationMs: DURATION_MS,
@@ -70,7 +72,7 @@ export function smallDiskRun(seed: number, fixed: Partial<SpacePlan> = {}): Simu
     profile: drawDisks(random, space),
     // Frequent faults would keep the disks from filling.
     faultIntervalMs: oneOf(random, [250, 500, 1500]),
-    durableShare: drawDurableShare(seed),
+    durableShare,
     builderShare: drawBuilderShare(seed),
     threadShare: drawThreadShare(seed),
   };

@@ -75,14 +75,19 @@ export class SmallDisks {
       if (!(await succeeds(attempt))) this.#violated('liveness-on-small-disks', what);
     };
     this.#checkRefusals();
+    const { crowded, isUneven, hasDatabases } = this.#plan;
+    // The state's own growth must never strand a follower that is like its leader.
+    const areAlike = !isUneven && !hasDatabases;
     if (!(await succeeds((done) => this.#read(done)))) {
       const { exemptions } = this.#cluster.world.checker.facts;
-      if (isBacklogTooLarge(this.#cluster)) exemptions.add('backlog-too-large');
+      const mayLag = !areAlike || crowded !== 'none';
+      if (mayLag && isBacklogTooLarge(this.#cluster)) exemptions.add('backlog-too-large');
       else this.#violated('liveness-on-small-disks', 'no read succeeded on full disks');
     }
     for (const capacity of this.#capacities()) capacity.otherBytes = 0;
-    // A follower that has filled its reserve cannot take the snapshot that a deletion needs.
-    const remedy = this.#plan.isUneven ? 'enlarge' : this.#plan.remedy;
+    // A follower that the state has outgrown can store neither deletions nor their snapshot.
+    const isOutgrown = isUneven || (hasDatabases && isBacklogTooLarge(this.#cluster));
+    const remedy = isOutgrown ? 'enlarge' : this.#plan.remedy;
     this.#cluster.world.write?.('--', `remedy: ${remedy}`);
     if (remedy === 'delete') {
       await expect('deletions did not succeed', (done) => this.#clients.deleteSome() && done());

@@ -14,4 +14,6 @@ export interface SpacePlan {
   readonly maxLogBytes: number;
   /** True if one disk has half the size, so that the state outgrows it first. */
   readonly isUneven: boolean;
+  /** True if a state may be in a database, which takes no space here, and so outgrow other disks. */
+  readonly hasDatabases: boolean;
 }
