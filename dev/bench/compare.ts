@@ -33,6 +33,7 @@ import {
   unequalWork,
   withFastestBaselines,
 } from './report/results.ts';
+import { warmCompileCache } from './warm-cache.ts';
 
 const EVIDENCE_FILE = join(tmpdir(), `quorate-bench-${process.pid}.log`);
 
@@ -133,6 +134,7 @@ export async function run(args: string[]): Promise<void> {
     process.exitCode = 2;
     return;
   }
+  warmCompileCache();
   plan = { ...plan, rows: supportedRows(plan.rows) };
   if (plan.reusesSettings) {
     const published: Results = JSON.parse(await readFile(RESULTS_FILE, 'utf8'));

@@ -2,6 +2,7 @@
  * Compares the cost of a snapshot taken inline, in a worker and by `typedFSM`. Each measurement runs
  * in a new process, and needs Linux: `npm run bench:snapshots -- [--objects N] [--rounds N]`.
  */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,6 +10,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { parseIntegerFlags, runCheck } from '../../processes/command-line.ts';
 import { median } from '../statistics.ts';
+import { warmCompileCache } from '../warm-cache.ts';
 import { METHODS, type Method, measureSnapshot, type SnapshotCost } from './measure.ts';
 
 type Round = Record<Method, SnapshotCost>;
@@ -40,6 +42,7 @@ const options = parseIntegerFlags({ objects: 1_000_000, rounds: 3 });
 const childMethod = METHODS.find((method) => method === process.env['SNAPSHOT_METHOD']);
 if (childMethod === undefined) {
   await runCheck('snapshots under load', async () => {
+    warmCompileCache();
     const rounds = Array.from({ length: options.rounds }, () => ({
       inline: measureInChild('inline'),
       worker: measureInChild('worker'),
