@@ -45,7 +45,7 @@ export let filler: readonly unknown[] = [];
  *
  * It helps most with a large heap, such as millions of live objects. With a small heap and hundreds
  * of writes in flight, it gives up to 1.3 times the throughput, and costs each server up to about
- * 200 MB. A node that needs it under large commands logs a warning, and sets `needsGCTuning` in its
+ * 70 MB. A node that needs it under large commands logs a warning, and sets `needsGCTuning` in its
  * status.
  *
  * V8 collects the entire heap when new objects and buffers have used up the old generation's
