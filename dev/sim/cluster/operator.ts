@@ -121,7 +121,7 @@ export class Operator {
     if (ids.length === 0 || !ids.every(isLost) || this.#machines.copied.size > 0) return;
     world.write?.('--', `the operator tells ${address} that ${ids} is gone`);
     const end = this.#gone.name(ids);
-    // The server goes on without a caller that has lost its connection.
+    // The server continues without a caller that has lost its connection.
     world.scheduler.schedule(2 * GONE_TIMEOUT_MS, end);
     await adminCall(world, address, NAME_GONE, { clusterID, ids: [...ids] });
     end();
