@@ -27,6 +27,8 @@ export class DiskCapacity {
   totalBytes: number;
   /** The space that other programs use. */
   otherBytes = 0;
+  /** A WAL pads a write with up to this much, which is not scaled down with the disk, so it is free. */
+  paddingBytes = 0;
   /** How often the log store has measured the disk. */
   measurements = 0;
   /** See {@link takeAtOnce}. */
@@ -72,7 +74,7 @@ export class DiskCapacity {
       );
     }
     const { freeBytes } = this;
-    if (freeBytes < 0) this.#overflowed(-freeBytes);
+    if (freeBytes < -this.paddingBytes) this.#overflowed(-freeBytes);
   }
 
   /** Call this after a model store has stored entries. */

@@ -43,5 +43,8 @@ export function isBacklogTooLarge(cluster: SupervisedCluster): boolean {
   const able = voters.filter(({ id }) =>
     running.some((node) => node.id === id && canCatchUp(node.disk, leader.disk.visible)),
   );
-  return able.length <= voters.length / 2;
+  // After an interrupted restore, a voter with space may reject the leader's log.
+  const mayHaveDiverged = cluster.world.checker.facts.restoresInDoubt.size > 0;
+  const unable = running.filter(({ disk }) => !canCatchUp(disk, leader.disk.visible));
+  return unable.length > 0 && (mayHaveDiverged || able.length <= voters.length / 2);
 }

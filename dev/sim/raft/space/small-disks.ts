@@ -10,6 +10,7 @@ import { runOtherProgram } from './other-program.ts';
 import type { SpacePlan } from './space-plan.ts';
 
 const RETRY_MS = 20;
+const PAGE_BYTES = 4096;
 /** An enlarged disk holds every snapshot of a state that filled the old one. */
 const ENLARGEMENT = 16;
 
@@ -48,6 +49,10 @@ export class SmallDisks {
   /** Starts the load, which ends with the fault phase. */
   start(): void {
     this.#clients.start();
+    const { segmentBytes } = this.#cluster.world.profile;
+    for (const capacity of segmentBytes > 0 ? this.#capacities() : []) {
+      capacity.paddingBytes = PAGE_BYTES + segmentBytes / 8;
+    }
     const all = this.#cluster.nodes;
     const one = oneOf(this.#random, all);
     if (this.#plan.isUneven && one?.disk.capacity) one.disk.capacity.totalBytes /= 2;
@@ -86,8 +91,7 @@ export class SmallDisks {
     }
     for (const capacity of this.#capacities()) capacity.otherBytes = 0;
     // A follower that the state has outgrown can store neither deletions nor their snapshot.
-    const isOutgrown = isUneven || (hasDatabases && isBacklogTooLarge(this.#cluster));
-    const remedy = isOutgrown ? 'enlarge' : this.#plan.remedy;
+    const remedy = areAlike ? this.#plan.remedy : 'enlarge';
     this.#cluster.world.write?.('--', `remedy: ${remedy}`);
     if (remedy === 'delete') {
       await expect('deletions did not succeed', (done) => this.#clients.deleteSome() && done());
@@ -95,6 +99,7 @@ export class SmallDisks {
       for (const capacity of this.#capacities()) capacity.totalBytes *= ENLARGEMENT;
     }
     await expect('writes did not resume', (done) => this.#clients.probe(done));
+    if (remedy === 'delete') this.#snapshotAll();
   }
 
   /** A small state must cause no refusal while a majority has its disks to itself. */
@@ -102,6 +107,15 @@ export class SmallDisks {
     const { load, crowded } = this.#plan;
     if (load === 'grows' || crowded !== 'none' || this.refusals === 0) return;
     this.#violated('no-needless-refusal', `${this.refusals} commands were refused`);
+  }
+
+  /** As the runbook says. A lagging follower may have no space for a snapshot from before. */
+  #snapshotAll(): void {
+    for (const node of this.#cluster.nodes) {
+      node.process?.deliver(0, () => {
+        if (node.raft !== null) this.#calls.track(node, 'snapshot', node.raft.snapshot(), {});
+      });
+    }
   }
 
   #read(done: () => void): void {
