@@ -53,6 +53,7 @@ function setUp() {
   const writer = { durableIndex: node.terms.lastIndex, durableTerm: TERM };
   const inbound = new Inbound(context, receiver, main, writer, {
     pass: (rpc, _request, deliver) => deliver(rpc),
+    isOpen: false,
     report: null,
   });
   const send = (request: RPCRequest): RPCResponse | null => {
