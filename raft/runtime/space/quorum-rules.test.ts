@@ -73,3 +73,17 @@ describe('planAdmission', () => {
     expect(admission).toMatchObject({ bytes: 100, blockers: [] });
   });
 });
+
+it.each([
+  ['leader', true],
+  ['other', false],
+])('takes deletions on a full %s while a follower fits no snapshot', (full, isLeaderFull) => {
+  const stranded = { id: 'stranded', room: 0, isFull: false, behindBytes: 50, needsSnapshot: true };
+  const other = { id: 'other', room: 10, isFull: !isLeaderFull, behindBytes: 0 };
+  const leader = { id: 'leader', room: 10, isFull: isLeaderFull };
+  const facts = { leader, followers: [stranded, other], quorum: 2, mayTransfer: true };
+  expect(planAdmission(facts)).toMatchObject({ bytes: 10, blockers: [full], refusesAll: false });
+  const waits = { bytes: expect.toSatisfy((bytes) => bytes <= 0), blockers: [] };
+  const lagging = { ...stranded, needsSnapshot: false };
+  expect(planAdmission({ ...facts, followers: [lagging, other] })).toMatchObject(waits);
+});

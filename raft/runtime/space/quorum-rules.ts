@@ -15,6 +15,8 @@ export interface FollowerRoom extends ServerRoom {
   readonly id: string;
   /** Bytes of the leader's entries that the report does not include. */
   readonly behindBytes: number;
+  /** True if the leader has compacted entries that it lacks. */
+  readonly needsSnapshot?: boolean;
 }
 
 /** What a leader may do with its queued commands. */
@@ -49,8 +51,12 @@ function creditOfBest(followers: readonly FollowerRoom[], count: number): number
 
 /** The leader appends commands while it and a majority have room. */
 export function planAdmission({ leader, followers, quorum, mayTransfer }: QuorumFacts): Admission {
-  const open = followers.filter(({ isFull }) => !isFull);
   const full = followers.filter(({ isFull }) => isFull);
+  // A follower that fits no snapshot may never get room, or learn that it is full. Waiting for it
+  // would hold back the deletions that the full servers can take.
+  const isAnyFull = leader.isFull || full.length > 0;
+  const isStranded = (one: FollowerRoom) => isAnyFull && one.needsSnapshot && creditOf(one) <= 0;
+  const open = followers.filter((one) => !one.isFull && !isStranded(one));
   const accepting = { blockers: [], refusesAll: false, successor: null };
   if (!leader.isFull && (full.length === 0 || open.length >= quorum - 1)) {
     return { ...accepting, bytes: Math.min(leader.room, creditOfBest(open, quorum - 1)) };
