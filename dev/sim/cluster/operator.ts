@@ -13,7 +13,7 @@ import type { Machines } from './machines.ts';
 
 const PAUSE_MS = 700;
 const STATUS_TIMEOUT_MS = 1000;
-/** How long the operator waits before stopping a Go voter. */
+/** How long the operator waits before stopping a Go voter, or starting it again. */
 const PATIENCE_MS = 10_000;
 
 /** Does what `status` and the manual advise, and nothing else. */
@@ -24,8 +24,8 @@ export class Operator {
   readonly #gone: GoneVoters;
   readonly #count: (what: string) => void;
   readonly #random: Random;
-  /** When the operator last saw a leader that is not the Go server. */
-  #ledAtMs = 0;
+  /** When the operator last saw a leader that is not the Go server, or stopped or started that. */
+  #progressAtMs = 0;
 
   constructor(machines: Machines, gone: GoneVoters, count: (what: string) => void) {
     const { scheduler, randomFor } = machines.hosts.world;
@@ -54,20 +54,21 @@ export class Operator {
 
   /**
    * Takes the leadership from a Go server, which accepts neither joins nor forwarded calls. Stops
-   * it until another server leads if that takes too long: after a move, it may have the longest log,
-   * or be unable to hand over.
+   * it if that takes too long: after a move, it may have the longest log, or be unable to hand over.
+   * Starts it again once another server leads, or if that has not helped.
    */
   #tendGo(): void {
     const { go, served, hosts } = this.#machines;
     if (go === null) return;
     const { nowMs } = hosts.world.scheduler;
     const isStopped = !hosts.nodes.includes(go);
-    if (served.some(({ isLeader }) => isLeader)) this.#ledAtMs = nowMs;
-    const isStuck = this.isOnCall && nowMs - this.#ledAtMs > PATIENCE_MS;
+    const isLed = served.some(({ isLeader }) => isLeader);
+    const isStuck = this.isOnCall && !isLed && nowMs - this.#progressAtMs > PATIENCE_MS;
+    if (isLed || isStuck) this.#progressAtMs = nowMs;
     if (isStuck && !isStopped) {
       this.#count('stopped Go voter');
       hosts.lose(go, 'kill');
-    } else if (!isStuck && isStopped) {
+    } else if (isStopped && (isLed || isStuck || !this.isOnCall)) {
       hosts.regain(go);
       go.start();
     } else if (go.isLeader) {
