@@ -1,22 +1,23 @@
 import { expect, it } from 'vitest';
-import { type Import, startImported } from '../../../dev/sim/cluster/imported-server.ts';
+import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
 import {
   type RunningServer,
   SimulatedCluster,
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { NAME_GONE } from '../../admin/requests/gone.ts';
 
 const CLUSTER = '0123456789abcdef';
 const ONE_ID = [
   [CLUSTER, ''],
   ['', CLUSTER],
-];
+] as const;
 
 function join(sim: SimulatedCluster, server: RunningServer, seeds: string[]) {
   return sim.call(server, () => server.cluster.join(seeds, { timeout: 20_000 }).error());
 }
 
 /** Has a take the address of b while b is down, so that b is listed at a's without knowing it. */
-async function displaceB(clusterID: string, ofB: string, serves: Import['serves'] = 'go') {
+async function displaceB(clusterID: string, ofB: string) {
   const sim = new SimulatedCluster();
   const members = 'a b c d g';
   const b = await startImported(sim, 'b', { members, clusterID: ofB });
@@ -25,12 +26,12 @@ async function displaceB(clusterID: string, ofB: string, serves: Import['serves'
   const c = await startImported(sim, 'c', { members, clusterID });
   const d = await startImported(sim, 'd', { members, clusterID });
   await sim.call(old, () => old.apply('command'));
-  await startImported(sim, 'g', { members, serves });
+  const g = await startImported(sim, 'g', { members, serves: 'go' });
   await sim.run(1000);
   const a = await sim.restart(old, 'sim:b');
   expect(await join(sim, a, [c.address, d.address])).toBeNull();
   expect(a.raft.access.moves.listedAddresses('b')).toEqual(['sim:a', 'sim:a']);
-  return { sim, a, b, c, d };
+  return { sim, a, b, c, d, g };
 }
 
 it.each(ONE_ID)('lets "%s" move a member of "%s" that missed its new address', async (...ids) => {
@@ -41,12 +42,12 @@ it.each(ONE_ID)('lets "%s" move a member of "%s" that missed its new address', a
   expect(b.fsm.applied).toEqual(['command']);
 });
 
-it.each([...ONE_ID, ['', '']])(
+it.each([...ONE_ID, ['', ''] as const])(
   'lets "%s" find such a member of "%s" in a roll call',
   async (...ids) => {
     const { sim, a, b, c, d } = await displaceB(...ids);
     for (const { host } of [a, c, d]) host.crash('kill');
-    const moved = [];
+    const moved: RunningServer[] = [];
     for (const old of [a, b, c, d]) moved.push(await sim.restart(old, `sim:new-${old.id}`));
     const seeds = [...moved.map(({ address }) => address), 'sim:g'];
     const joins = [];
@@ -55,6 +56,22 @@ it.each([...ONE_ID, ['', '']])(
     await sim.until(() => moved.every(({ fsm }) => String(fsm.applied) === 'command'));
   },
 );
+
+it('remembers such a member once the Go server is stopped', async () => {
+  const { sim, a, b, c, d, g } = await displaceB('', CLUSTER);
+  for (const { host } of [a, c, d]) host.crash('kill');
+  const moved: RunningServer[] = [];
+  for (const old of [a, b, c]) moved.push(await sim.restart(old, `sim:new-${old.id}`));
+  const seeds = [...moved.map(({ address }) => address), g.address];
+  const joins = [];
+  for (const one of moved) joins.push(await sim.begin(one, () => one.cluster.join(seeds)));
+  await sim.run(5000);
+  g.host.crash('kill');
+  await sim.run(10_000);
+  await sim.request(moved[0] ?? a, NAME_GONE, { clusterID: '', ids: ['d', 'g'] });
+  await sim.settle(Promise.all(joins.map(({ result }) => result)));
+  await sim.until(() => moved.every(({ fsm }) => String(fsm.applied) === 'command'));
+});
 
 it.each(['cluster', 'admin', 'nothing'] as const)(
   'refuses a namesake whose cluster shares only the address of a node that serves %s',

@@ -56,15 +56,19 @@ async function sharesGoServer(local: LocalServer, { members = [] }: Identity, as
 
 /** True if a server has this cluster's data. */
 export async function isOurs(local: LocalServer, peer: Identity, ask: Ask): Promise<boolean> {
-  const { raft } = local;
-  const { id, clusterID, lastIndex, listedAt = '' } = peer;
+  const { raft, recognized } = local;
+  const { id, address, clusterID, lastIndex, listedAt = '' } = peer;
   if (lastIndex === 0) return false;
   if (clusterID !== '' && raft.clusterID() !== '') return clusterID === raft.clusterID();
   // A cluster that came from Go has no ID, so its servers must agree on where each used to be.
   const listed = raft.access.moves.listedAddresses(id);
   if (listed.includes(listedAt)) return true;
-  // One of the two may have missed the entry with a new address.
-  return listed.length > 0 && sharesGoServer(local, peer, ask);
+  if (listed.length === 0 || listedAt === '') return false;
+  // One of the two may have missed the entry with a new address. The verdict must outlast the Go
+  // server, which an operator stops if it has the longest log.
+  if (await sharesGoServer(local, peer, ask)) recognized.set(id, { address, listedAt });
+  const seen = recognized.get(id);
+  return seen?.address === address && seen.listedAt === listedAt;
 }
 
 /** Returns those of `peers` that have this cluster's data. */
