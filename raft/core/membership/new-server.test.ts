@@ -46,6 +46,25 @@ function failure(text: RegExp) {
   return { kind: 'fail', requestID: REQUEST_ID, error };
 }
 
+/** `d` ends its first pass at once, but the leader has compacted the next entry by then. */
+function joiningBehindCompaction() {
+  const node = establishedLeader();
+  const commitAndCompact = () => {
+    step(node, { kind: 'propose', proposals: [command] });
+    const { lastIndex, lastTerm } = node.terms;
+    commitWith(node, 'b', lastIndex);
+    step(node, { kind: 'propose', proposals: [command] });
+    node.snapshotIndex = lastIndex;
+    node.snapshotTerm = lastTerm;
+    node.terms.compactUpTo(lastIndex);
+  };
+  const probe = add(node, 'd');
+  const firstPass = respondToProbe(node, probe);
+  commitAndCompact();
+  runMainLoop(node, ackEntries(node, firstPass));
+  return { node, probe, commitAndCompact };
+}
+
 describe('a new voter', () => {
   it('is probed and caught up before the configuration entry is appended', () => {
     const node = establishedLeader();
@@ -223,6 +242,25 @@ describe('a new voter', () => {
       out = runMainLoop(node, heartbeatReplied(node, probe, {}, ms), ms);
     }
     expect(out.list.at(-1)).toEqual(failure(/within 10 passes, the last one took 2s/));
+  });
+
+  it('gets another pass if the entries that it needs next were compacted', () => {
+    const { node, probe } = joiningBehindCompaction();
+    expect(hasVote(node.configurations.latest, 'd')).toBe(false);
+    probe.peer.matchIndex = node.snapshotIndex;
+    runMainLoop(node, heartbeatReplied(node, probe, { lastLog: probe.peer.matchIndex }));
+    expect(hasVote(node.configurations.latest, 'd')).toBe(true);
+  });
+
+  it('is added after ten quick passes, even if each ended behind a compaction', () => {
+    const { node, probe, commitAndCompact } = joiningBehindCompaction();
+    for (let pass = 2; pass <= 10; pass += 1) {
+      expect(hasVote(node.configurations.latest, 'd')).toBe(false);
+      probe.peer.matchIndex = node.snapshotIndex;
+      commitAndCompact();
+      runMainLoop(node, heartbeatReplied(node, probe, { lastLog: probe.peer.matchIndex }));
+    }
+    expect(hasVote(node.configurations.latest, 'd')).toBe(true);
   });
 
   it('must reply again if its last contact is older than the lease timeout', () => {
