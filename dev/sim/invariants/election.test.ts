@@ -30,6 +30,26 @@ import {
 const preVoteRequest = (term: number, id: string) =>
   new RequestPreVoteRequest({ term, rpcHeader: header(id) });
 
+const withEntry = () =>
+  new AppendEntriesRequest({ term: 1, rpcHeader: header('a'), entries: [entry(1, 1)] });
+
+/** `b` responds to a pre-vote in the event that advances its last contact. */
+function preVoteAfterContact({ reported, checker }: CheckerFixture, lastContactMs: number): void {
+  Object.assign(reported.get('b') ?? {}, { lastContactMs });
+  checker.replySent('sim:b', 'sim:a', preVoteRequest(2, 'a'), new RequestPreVoteResponse({}));
+}
+
+/** `b` hears from its leader `a`, acknowledges at the address of `c`, and campaigns soon after. */
+function campaignWithSharedAddress(fixture: CheckerFixture, before = () => {}): void {
+  fixture.elect(1);
+  const heartbeat = new AppendEntriesRequest({ term: 1, rpcHeader: header('a') });
+  fixture.checker.replySent('sim:b', 'sim:c', heartbeat, appended(1));
+  before();
+  fixture.nowMs = 90;
+  const fields = { term: 2, rpcHeader: header('b'), lastLogIndex: 1, lastLogTerm: 1 };
+  fixture.checker.requestSent('sim:b', 'sim:c', new RequestPreVoteRequest(fields));
+}
+
 /** `b` hears from its leader `a`, refuses `candidate` its vote in `term`, and soon votes for `c`. */
 function voteAfterRefusing(fixture: CheckerFixture, candidate: string, term: number): void {
   fixture.elect(0);
@@ -139,13 +159,35 @@ const scenarios: Scenarios = {
     'pre-vote-preserves-last-contact',
     (fixture) => {
       fixture.step('b');
-      Object.assign(fixture.reported.get('b') ?? {}, { lastContactMs: 500 });
-      fixture.checker.replySent(
-        'sim:b',
-        'sim:a',
-        preVoteRequest(2, 'a'),
-        new RequestPreVoteResponse({}),
-      );
+      preVoteAfterContact(fixture, 500);
+    },
+  ),
+
+  'accepts the contact from entries that wait for disk space': passes((fixture) => {
+    fixture.step('b');
+    fixture.checker.requestArrived('sim:b', withEntry());
+    preVoteAfterContact(fixture, 500);
+  }),
+
+  'rejects a second contact while the same entries wait': breaks(
+    'pre-vote-preserves-last-contact',
+    (fixture) => {
+      fixture.step('b');
+      fixture.checker.requestArrived('sim:b', withEntry());
+      preVoteAfterContact(fixture, 500);
+      fixture.step('b');
+      preVoteAfterContact(fixture, 600);
+    },
+  ),
+
+  'rejects a contact after the entries were declined': breaks(
+    'pre-vote-preserves-last-contact',
+    (fixture) => {
+      const request = withEntry();
+      fixture.step('b');
+      fixture.checker.requestArrived('sim:b', request);
+      fixture.checker.errorSent('sim:b', request);
+      preVoteAfterContact(fixture, 500);
     },
   ),
 
@@ -383,6 +425,15 @@ const scenarios: Scenarios = {
       fixture.checker.requestSent('sim:b', 'sim:c', new RequestPreVoteRequest(fields));
     },
   ),
+
+  "rejects an early pre-vote if the leader advertises another server's address": breaks(
+    'no-premature-campaign',
+    (fixture) => campaignWithSharedAddress(fixture),
+  ),
+
+  'accepts an early pre-vote if that leader refuses connections': passes((fixture) => {
+    campaignWithSharedAddress(fixture, () => fixture.checker.dialRefused('sim:b', 'sim:a'));
+  }),
 
   'rejects an election started by a non-voter': breaks('only-voters-campaign', (fixture) => {
     fixture.elect(1);

@@ -24,11 +24,13 @@ export const noPrematureCampaign: Invariant = {
     const heard = new Map<string, LeaderContact>();
     return {
       started: ({ id }) => void heard.delete(id),
-      replySent({ id }, request, reply, leader) {
+      replySent({ id }, request, reply, to) {
         if (request.kind === 'TimeoutNowRequest') heard.delete(id);
         if (request.kind !== 'AppendEntriesRequest' || !('success' in reply)) return;
         const sentMs = facts.replies.sentMsOf(request, facts.nowMs);
         const address = request.rpcHeader.addr;
+        // The reply's receiver is known only by that address, which may be another server's.
+        const leader = facts.node(utf8ToString(request.rpcHeader.id)) ?? to;
         if (reply.success) heard.set(id, { leader, address, sentMs, term: request.term });
       },
       dialRefused({ id }, to) {

@@ -1,3 +1,4 @@
+import type { RPCRequest } from '../../../../raft/ports/messages.ts';
 import { RaftState } from '../../../../raft/state.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 
@@ -15,8 +16,21 @@ export const preVotePreservesLastContact: Invariant = {
     const heardAtMs = new Map<string, number>();
     /** Each leader's last contact from before it was elected. */
     const leading = new Map<string, number>();
+    /** Entries without a response. A follower that holds them for space still reads their header. */
+    const pending = new Map<string, Set<RPCRequest>>();
+    /** Lets each of those requests explain one contact. */
+    const takePending = (id: string): boolean => {
+      const [oldest] = pending.get(id) ?? [];
+      return oldest !== undefined && (pending.get(id)?.delete(oldest) ?? false);
+    };
     return {
+      requestArrived({ id }, request) {
+        if (request.kind !== 'AppendEntriesRequest' || !request.entries?.length) return;
+        pending.getOrInsertComputed(id, () => new Set()).add(request);
+      },
+      errorSent: ({ id }, request) => void pending.get(id)?.delete(request),
       started({ id }) {
+        pending.delete(id);
         heardAtMs.delete(id);
         leading.delete(id);
       },
@@ -35,8 +49,9 @@ export const preVotePreservesLastContact: Invariant = {
         // own event.
         heardAtMs.set(id, heardMs);
       },
-      replySent(node, _request, { kind }) {
+      replySent(node, request, { kind }) {
         const { id, raft } = node;
+        pending.get(id)?.delete(request);
         const heardBeforeMs = heardAtMs.get(id);
         if (raft === null || heardBeforeMs === undefined || leading.has(id)) return;
         const heardMs = node.lastContactMs ?? 0;
@@ -46,7 +61,8 @@ export const preVotePreservesLastContact: Invariant = {
         if (kind !== 'RequestPreVoteResponse' || hasForeignLeader) heardAtMs.set(id, heardMs);
         // An older timestamp comes from a leader's request that received no reply.
         else if (heardMs > heardBeforeMs + ROUNDING_MS && heardMs > facts.nowMs - ROUNDING_MS) {
-          violated(`${id} counted a pre-vote at ${heardMs.toFixed(1)} ms as leader contact`);
+          if (takePending(id)) heardAtMs.set(id, heardMs);
+          else violated(`${id} counted a pre-vote at ${heardMs.toFixed(1)} ms as leader contact`);
         }
       },
     };
