@@ -1,12 +1,31 @@
 import { reserveOf } from '../../../../internal/files/disk-space.ts';
 import { votersOf } from '../../../../raft/configuration.ts';
+import { isCheckpoint } from '../../../../raft/durable/checkpoint-format.ts';
 import { sizeOf } from '../../../../raft/runtime/log/entries.ts';
 import type { SimDisk } from '../../../../testing/sim/disk/disk.ts';
 import type { DiskImage } from '../../../../testing/sim/disk/disk-image.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
+/** The last index and the size of a snapshot. */
+export interface SnapshotSize {
+  readonly index: number;
+  readonly size: number;
+}
+
+/** The snapshot that a follower gets. A checkpoint does not show its size, but a transfer does. */
+function snapshotOf(leader: DiskImage, sent: SnapshotSize | undefined): SnapshotSize {
+  const index = leader.snapshotIndex;
+  const bytes = leader.snapshots.find(({ meta }) => meta.index === index)?.bytes;
+  if (bytes !== undefined && isCheckpoint(bytes) && sent !== undefined) return sent;
+  return { index, size: bytes?.length ?? 0 };
+}
+
 /** True if the disk holds what it lacks of `leader`, and the quarter of its reserve for votes. */
-function canCatchUp({ capacity, visible }: SimDisk, leader: DiskImage): boolean {
+function canCatchUp(
+  { capacity, visible }: SimDisk,
+  leader: DiskImage,
+  snapshot: SnapshotSize,
+): boolean {
   if (capacity === null) return true;
   const sizes: number[] = [];
   let index = leader.lastIndex;
@@ -19,11 +38,10 @@ function canCatchUp({ capacity, visible }: SimDisk, leader: DiskImage): boolean 
     if (entry === undefined) break;
     sizes.push(sizeOf(entry));
   }
-  const snapshot = leader.snapshots.find(({ meta }) => meta.index === leader.snapshotIndex);
   const needsSnapshot = !isShared() && visible.snapshotIndex < leader.snapshotIndex;
-  if (needsSnapshot) sizes.length = Math.max(0, leader.lastIndex - leader.snapshotIndex);
+  if (needsSnapshot) sizes.length = Math.max(0, leader.lastIndex - snapshot.index);
   const logBytes = sizes.reduce((sum, bytes) => sum + bytes, 0);
-  const snapshotBytes = needsSnapshot ? (snapshot?.bytes.length ?? 0) : 0;
+  const snapshotBytes = needsSnapshot ? snapshot.size : 0;
   const { freeBytes, reusableBytes } = capacity.space;
   const leftBytes = freeBytes - snapshotBytes;
   const reserveBytes = reserveOf(capacity);
@@ -34,17 +52,24 @@ function canCatchUp({ capacity, visible }: SimDisk, leader: DiskImage): boolean 
 /**
  * True if there is a leader, but no running majority has the space for its log. A read needs a commit in the
  * leader's term, which is then impossible in any implementation.
+ *
+ * @param sent the last snapshot that each server has sent, by its ID
  */
-export function isBacklogTooLarge(cluster: SupervisedCluster): boolean {
+export function isBacklogTooLarge(
+  cluster: SupervisedCluster,
+  sent: ReadonlyMap<string, SnapshotSize>,
+): boolean {
   const leader = cluster.newestLeader();
   if (!leader?.raft) return false;
+  const { visible } = leader.disk;
+  const snapshot = snapshotOf(visible, sent.get(leader.id));
   const voters = votersOf(leader.raft.getConfiguration().configuration());
   const running = cluster.nodes.filter(({ raft, hasStopped }) => raft !== null && !hasStopped);
   const able = voters.filter(({ id }) =>
-    running.some((node) => node.id === id && canCatchUp(node.disk, leader.disk.visible)),
+    running.some((node) => node.id === id && canCatchUp(node.disk, visible, snapshot)),
   );
   // After an interrupted restore, a voter with space may reject the leader's log.
   const mayHaveDiverged = cluster.world.checker.facts.restoresInDoubt.size > 0;
-  const unable = running.filter(({ disk }) => !canCatchUp(disk, leader.disk.visible));
+  const unable = running.filter(({ disk }) => !canCatchUp(disk, visible, snapshot));
   return unable.length > 0 && (mayHaveDiverged || able.length <= voters.length / 2);
 }

@@ -4,7 +4,7 @@ import type { DiskCapacity } from '../../../../testing/sim/disk/disk-capacity.ts
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import type { Calls } from '../clients/calls.ts';
-import { isBacklogTooLarge } from './backlog.ts';
+import { isBacklogTooLarge, type SnapshotSize } from './backlog.ts';
 import { BulkClients, isDeletion } from './bulk-clients.ts';
 import { runOtherProgram } from './other-program.ts';
 import type { SpacePlan } from './space-plan.ts';
@@ -24,6 +24,7 @@ export class SmallDisks {
   readonly #plan: SpacePlan;
   readonly #random: Random;
   readonly #clients: BulkClients;
+  readonly #sent = new Map<string, SnapshotSize>();
 
   constructor(cluster: SupervisedCluster, calls: Calls, plan: SpacePlan) {
     this.#cluster = cluster;
@@ -31,6 +32,12 @@ export class SmallDisks {
     this.#plan = plan;
     this.#random = cluster.world.randomFor('small disks');
     this.#clients = new BulkClients(cluster, calls, plan);
+    cluster.world.checker.watch({
+      requestSent: ({ id }, request) => {
+        if (request.kind !== 'InstallSnapshotRequest') return;
+        this.#sent.set(id, { index: request.lastLogIndex, size: request.size });
+      },
+    });
     cluster.world.write?.('--', `small disks: ${JSON.stringify(plan)}`);
   }
 
@@ -86,7 +93,8 @@ export class SmallDisks {
     if (!(await succeeds((done) => this.#read(done)))) {
       const { exemptions } = this.#cluster.world.checker.facts;
       const mayLag = !areAlike || crowded !== 'none';
-      if (mayLag && isBacklogTooLarge(this.#cluster)) exemptions.add('backlog-too-large');
+      const isExcused = mayLag && isBacklogTooLarge(this.#cluster, this.#sent);
+      if (isExcused) exemptions.add('backlog-too-large');
       else this.#violated('liveness-on-small-disks', 'no read succeeded on full disks');
     }
     for (const capacity of this.#capacities()) capacity.otherBytes = 0;
