@@ -32,3 +32,9 @@ export const REPLICA_LIMITS: ReplicaLimits = Object.freeze({
   pendingRequestBytes: 4 * MIB,
   historyBytes: 8 * MIB,
 });
+
+/**
+ * The size limit for a request's entries, excluding the last. The leader decodes them all in one
+ * event loop turn. A sender stops adding commands at `inFlightBytes`; the margin is for headers.
+ */
+export const MAX_BATCH_BYTES = REPLICA_LIMITS.inFlightBytes + MIB;

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../internal/random.ts';
 import { newVirtualClock } from '../../../testing/index.ts';
+import { parseEntries } from '../peers/peer-bodies.ts';
 import { ClientSession } from './client-session.ts';
 import { decodeEntry } from './entry.ts';
 import { type Rejection, SessionRunner } from './session-runner.ts';
@@ -40,4 +41,30 @@ it('omits resolved failures and rejections of other commands from a timeout erro
   const rejected: Reply = async () => ({ batchIndex: 0, error: new Error('bad password: secret') });
   expect(await timeoutAfter([rejected])).toMatch(/longer than 1000 ms$/);
   expect(await timeoutAfter([noLeader, async () => null])).toMatch(/longer than 1000 ms$/);
+});
+
+it('resends a large command and the renewal behind it in requests that the leader accepts', async () => {
+  const clock = newVirtualClock();
+  const requests: (readonly Uint8Array[])[] = [];
+  const runner: SessionRunner = new SessionRunner({
+    clock,
+    session: new ClientSession('a', { supportedVersions: [], versionOf: () => 1 }, seededRandom(1)),
+    maxCommandSize: undefined,
+    async propose(entries) {
+      const entry = decodeEntry(entries[0] ?? new Uint8Array());
+      if (entry.kind !== 'open') return new Promise(() => requests.push(entries));
+      const session = { id: entry.session, next: 1, machines: entry.machines };
+      runner.notify({ kind: 'session', session, opened: entry.session });
+      return null;
+    },
+  });
+  void runner.apply({ machine: '', data: new Uint8Array(6 * 2 ** 20) }, 0);
+  await clock.sleep(1);
+  void runner.apply({ machine: '', data: Uint8Array.of(1), isUrgent: true }, 0);
+  await clock.sleep(1);
+  requests.length = 0;
+  runner.notify({ kind: 'resend' });
+  await clock.sleep(1);
+  const resent = requests.flatMap(parseEntries).map(decodeEntry);
+  expect(resent.map((entry) => entry.kind === 'command' && entry.number)).toEqual([1, 2]);
 });
