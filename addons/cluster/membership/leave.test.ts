@@ -132,6 +132,22 @@ it('confirms its removal if the response, the entry and the leader are lost', as
   await expectRemoved(sim, b);
 });
 
+it('confirms its removal at its seeds if every other member has moved', async () => {
+  const sim = new SimulatedCluster();
+  const old = await sim.found('a');
+  const n = await sim.start('n');
+  await sim.call(n, () => n.cluster.join([old.address, 'sim:new'], { nonvoter: true }));
+  await sim.run(100);
+  sim.cut([old], [n]);
+  await sim.call(old, () => old.raft.removeServer('n'));
+  const a = await sim.restart(old, 'sim:new');
+  await sim.call(a, () => a.cluster.join([a.address]));
+  sim.world.network.heal();
+  await sim.until(() => n.raft.leader() === '');
+  await leave(sim, n, 20_000);
+  await expectRemoved(sim, n);
+});
+
 it('does not resolve while its removal is not committed', async () => {
   const sim = new SimulatedCluster();
   const { a, b, c } = await sim.three();
