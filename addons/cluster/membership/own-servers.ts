@@ -54,6 +54,12 @@ async function sharesGoServer(local: LocalServer, { members = [] }: Identity, as
   return probes.some((probe) => probe !== null && mayBeGo(probe));
 }
 
+/** True if a member with this listing has shared a Go server since the last membership change. */
+export function wasRecognized({ raft, recognized }: LocalServer, { id, address }: LeaderInfo) {
+  const seen = recognized.get(id);
+  return seen?.listedAt === address && seen.index === raft.status().configurationIndex;
+}
+
 /** True if a server has this cluster's data. */
 export async function isOurs(local: LocalServer, peer: Identity, ask: Ask): Promise<boolean> {
   const { raft, recognized } = local;
@@ -66,9 +72,9 @@ export async function isOurs(local: LocalServer, peer: Identity, ask: Ask): Prom
   if (listed.length === 0 || listedAt === '') return false;
   // One of the two may have missed the entry with a new address. The verdict must outlast the Go
   // server, which an operator stops if it has the longest log.
-  if (await sharesGoServer(local, peer, ask)) recognized.set(id, { address, listedAt });
-  const seen = recognized.get(id);
-  return seen?.address === address && seen.listedAt === listedAt;
+  const index = raft.status().configurationIndex;
+  if (await sharesGoServer(local, peer, ask)) recognized.set(id, { address, listedAt, index });
+  return recognized.get(id)?.address === address && wasRecognized(local, { id, address: listedAt });
 }
 
 /** Returns those of `peers` that have this cluster's data. */
