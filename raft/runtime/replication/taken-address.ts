@@ -1,0 +1,31 @@
+import { hasMethod } from '../../../internal/type-guards.ts';
+import { type Configuration, serverOf } from '../../configuration.ts';
+import { RaftState } from '../../state.ts';
+import type { NodeContext } from '../shared/context.ts';
+
+/**
+ * Closes a follower's connections when the member whose address it has taken gets another one. A Go
+ * leader keeps its pipeline for that member, and cannot tell who replies. Once it also lists this
+ * server here, it would count this server twice, and commit without a majority.
+ */
+export class TakenAddress {
+  readonly #context: NodeContext;
+  #configuration: Configuration | null = null;
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  /** Call this after each step that may have changed the configuration. */
+  update(): void {
+    const { self, role, configurations } = this.#context.node;
+    const before = this.#configuration;
+    if (configurations.latest === before) return;
+    this.#configuration = configurations.latest;
+    const owner = before?.servers.find(({ address }) => address === self.address);
+    if (owner === undefined || owner.id === self.id || role !== RaftState.Follower) return;
+    const { address } = serverOf(configurations.latest, owner.id) ?? owner;
+    const { trans } = this.#context.dependencies;
+    if (address !== self.address && hasMethod(trans, 'closeStreams')) trans.closeStreams();
+  }
+}
