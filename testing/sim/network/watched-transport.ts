@@ -32,7 +32,7 @@ import { drawTransportLimits } from '../world/small-limits.ts';
 import { RequestSequence } from './delivery-check.ts';
 import type { SimEndpoint, SimNetwork } from './network.ts';
 import { SimStreamLayer } from './sim-stream-layer.ts';
-import { SNAPSHOT_TIMEOUT_FACTOR } from './sim-transport.ts';
+import { snapshotTimeoutFactor } from './sim-transport.ts';
 
 /** How long a fault's effects, such as delayed messages or broken connections, can linger. */
 const RECOVERY_MS = 700;
@@ -266,7 +266,8 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   ): Promise<InstallSnapshotResponse> {
     const request = new InstallSnapshotRequest(this.#withAdvertisedAddress(args));
     // Simulated snapshots are tiny but still slow to install, so scale up the timeout.
-    if (!this.#hasFixedScale) this.timeoutScale = Math.max(args.size, 1) / SNAPSHOT_TIMEOUT_FACTOR;
+    if (!this.#hasFixedScale)
+      this.timeoutScale = Math.max(args.size, 1) / snapshotTimeoutFactor(args.size);
     this.#writtenMs.set(request, Number.POSITIVE_INFINITY);
     const state = this.#tear(target, request, data);
     const sent = this.#recordSent(target, request);
