@@ -70,6 +70,9 @@ export function isBacklogTooLarge(
   );
   // After an interrupted restore, a voter with space may reject the leader's log.
   const mayHaveDiverged = cluster.world.checker.facts.restoresInDoubt.size > 0;
-  const unable = running.filter(({ disk }) => !canCatchUp(disk, visible, snapshot));
+  const unable = running.filter(
+    ({ id, disk }) =>
+      voters.some((voter) => voter.id === id) && !canCatchUp(disk, visible, snapshot),
+  );
   return unable.length > 0 && (mayHaveDiverged || able.length <= voters.length / 2);
 }
