@@ -51,7 +51,9 @@ export class PendingChecks {
       // A later leader may have truncated the entries before they were written.
       const isLost = node.disk.hasFailed || node.raft?.currentTerm() !== check.term;
       if (isLost || this.#isAllowed(check)) return false;
-      check.lastIndex ??= node.raft?.lastIndex() ?? 0;
+      // The last index is published later than a new configuration takes effect.
+      const { raft } = node;
+      check.lastIndex ??= Math.max(raft?.lastIndex() ?? 0, raft?.status().configurationIndex ?? 0);
       const { lastIndex, snapshotIndex } = node.disk.issued;
       if (Math.max(lastIndex, snapshotIndex) < check.lastIndex) return true;
       check.report();
