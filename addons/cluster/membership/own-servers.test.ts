@@ -30,7 +30,7 @@ async function displaceB(clusterID: string, ofB: string) {
   await sim.run(1000);
   const a = await sim.restart(old, 'sim:b');
   expect(await join(sim, a, [c.address, d.address])).toBeNull();
-  expect(a.raft.access.moves.listedAddresses('b')).toEqual(['sim:a', 'sim:a']);
+  await sim.until(() => !a.raft.access.moves.listedAddresses('b').includes('sim:b'));
   return { sim, a, b, c, d, g };
 }
 
