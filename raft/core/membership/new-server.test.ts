@@ -252,13 +252,15 @@ describe('a new voter', () => {
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
   });
 
-  it('is added after ten quick passes, even if each ended behind a compaction', () => {
+  it.each([0, 5000])('is added after ten passes behind a compaction, the last of %i ms', (ms) => {
     const { node, probe, commitAndCompact } = joiningBehindCompaction();
     for (let pass = 2; pass <= 10; pass += 1) {
       expect(hasVote(node.configurations.latest, 'd')).toBe(false);
       probe.peer.matchIndex = node.snapshotIndex;
       commitAndCompact();
-      runMainLoop(node, heartbeatReplied(node, probe, { lastLog: probe.peer.matchIndex }));
+      const nowMs = pass === 10 ? ms : 0;
+      const reply = heartbeatReplied(node, probe, { lastLog: probe.peer.matchIndex }, nowMs);
+      runMainLoop(node, reply, nowMs);
     }
     expect(hasVote(node.configurations.latest, 'd')).toBe(true);
   });
