@@ -142,6 +142,8 @@ export interface Transport {
   assertDialable?(address: ServerAddress): void;
   /** @internal Caches the DNS result for `peer`, so that a later dial need not wait for DNS. */
   prefetchDNS?(peer: PeerName, signal: AbortSignal): Promise<void>;
+  /** @internal Closes the incoming Raft connections at once, without their pending replies. */
+  dropIncoming?(): void;
   /** @internal Returns every address that a dial of `peer` could reach. The ID may be empty. */
   resolveAll?(peer: PeerName, options: ResolveOptions): Promise<ResolvedAddress[]>;
   /** Returns the channel of incoming requests, the same on every call. Go: `Transport.Consumer`. */

@@ -83,6 +83,15 @@ describe('NetworkTransport connections', () => {
     expect(caller.pooledConnections(server.localAddr())).toBe(3);
   });
 
+  it('sends no reply to a request that it had received before dropIncoming', async () => {
+    const [caller, server] = [await newTransport(), await newTransport()];
+    const reply = caller.appendEntries('b', server.localAddr(), request);
+    const rpc = await nextRPC(server);
+    server.dropIncoming();
+    rpc.respond(response, null);
+    await expect(reply).rejects.toMatchObject({ code: 'ERR_CONNECTION_LOST' });
+  });
+
   // Go: TestNetworkTransport_PooledConn
   it.each([0, 2, 3])('pools at most maxPool = %i connections', async (n) => {
     const caller = await newTransport({ maxPool: n });

@@ -13,7 +13,7 @@ it.each([
   const c = await sim.restart(oldC, 'sim:new');
   const b = await sim.restart(oldB, address);
   const [closesB, closesD] = [b, d].map(({ raft }) =>
-    vi.spyOn(Object(raft.access.dependencies.trans), 'closeStreams'),
+    vi.spyOn(Object(raft.access.dependencies.trans), 'dropIncoming'),
   );
   await sim.run(1000);
   for (const one of [c, b]) await sim.call(one, () => one.cluster.join([a.address]));

@@ -1,10 +1,9 @@
-import { hasMethod } from '../../../internal/type-guards.ts';
 import { type Configuration, serverOf } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
 import type { NodeContext } from '../shared/context.ts';
 
 /**
- * Closes a follower's connections when the member whose address it has taken gets another one. A Go
+ * Drops a follower's requests when the member whose address it has taken gets another one. A Go
  * leader keeps its pipeline for that member, and cannot tell who replies. Once it also lists this
  * server here, it would count this server twice, and commit without a majority.
  */
@@ -16,7 +15,7 @@ export class TakenAddress {
     this.#context = context;
   }
 
-  /** Call this after each step that may have changed the configuration. */
+  /** Call this before the replies of any step that may have changed the configuration. */
   update(): void {
     const { self, role, configurations } = this.#context.node;
     const before = this.#configuration;
@@ -25,7 +24,6 @@ export class TakenAddress {
     const owner = before?.servers.find(({ address }) => address === self.address);
     if (owner === undefined || owner.id === self.id || role !== RaftState.Follower) return;
     const { address } = serverOf(configurations.latest, owner.id) ?? owner;
-    const { trans } = this.#context.dependencies;
-    if (address !== self.address && hasMethod(trans, 'closeStreams')) trans.closeStreams();
+    if (address !== self.address) this.#context.dependencies.trans.dropIncoming?.();
   }
 }
