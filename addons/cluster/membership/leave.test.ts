@@ -132,19 +132,29 @@ it('confirms its removal if the response, the entry and the leader are lost', as
   await expectRemoved(sim, b);
 });
 
-it('confirms its removal at its seeds if every other member has moved', async () => {
+it.each(['join', 'init'] as const)('confirms its removal at the seeds of %s', async (how) => {
   const sim = new SimulatedCluster();
-  const old = await sim.found('a');
-  const n = await sim.start('n');
-  await sim.call(n, () => n.cluster.join([old.address, 'sim:new'], { nonvoter: true }));
+  const [n, old, stale] = [await sim.start('n'), await sim.start('a'), await sim.start('stale')];
+  let seeds = [n.address, old.address];
+  const [founder, joiner] = how === 'init' ? [n, old] : [old, n];
+  await sim.call(founder, () => founder.cluster.init(() => seeds));
+  await sim.call(joiner, () => joiner.cluster.join(() => seeds));
+  await sim.call(stale, () => stale.cluster.join(seeds, { nonvoter: true }));
+  if (how === 'init') await sim.call(n, () => n.raft.leadershipTransfer());
+  await sim.until(() => old.raft.state() === RaftState.Leader);
+  await sim.call(old, () => old.raft.demoteVoter('n'));
   await sim.run(100);
-  sim.cut([old], [n]);
+  // The only member that it can still find has not heard of the removal either.
+  sim.cut([old], [n, stale]);
   await sim.call(old, () => old.raft.removeServer('n'));
   const a = await sim.restart(old, 'sim:new');
-  await sim.call(a, () => a.cluster.join([a.address]));
-  sim.world.network.heal();
+  seeds = [a.address];
+  sim.cut([a], [stale]);
+  await sim.call(a, () => a.cluster.join(seeds));
   await sim.until(() => n.raft.leader() === '');
+  expect(stale.members).toContain('n*');
   await leave(sim, n, 20_000);
+  sim.world.network.heal();
   await expectRemoved(sim, n);
 });
 
