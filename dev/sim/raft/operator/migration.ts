@@ -6,6 +6,7 @@ import { IDENTITY } from '../../../../raft/ports/stable.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import { writeSnapshot } from '../../../../raft/runtime/startup/recovery.ts';
 import type { DiskWrite } from '../../../../testing/sim/disk/disk-image.ts';
+import { COMPACTED_CLUSTER_ID } from '../../../../testing/sim/invariants/membership/one-cluster-id.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
@@ -29,7 +30,7 @@ export async function compactBootstrapEntry(node: SimNode, parts: NodeDependenci
 
 /** Gives a server that has not started yet the ID from an entry that Go has compacted. */
 export function rememberCompactedID({ stableDisk }: SimNode): void {
-  const value = utf8('{"clusterID":"0123456789abcdef","serverID":""}');
+  const value = utf8(JSON.stringify({ clusterID: COMPACTED_CLUSTER_ID, serverID: '' }));
   const write: DiskWrite = { kind: 'keys', writes: new Map([[IDENTITY.name, value]]) };
   const { issued, visible, durable } = stableDisk;
   for (const image of [issued, visible, durable]) image.apply(write);
