@@ -4,6 +4,7 @@ import { NODE_LIMITS, type NodeLimits } from '../../../../raft/runtime/shared/no
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { Profile } from '../../../../testing/sim/world/profile.ts';
 import { randomStreams } from '../../../../testing/sim/world/world.ts';
+import { TRANSPORT_LIMITS } from '../../../../transport/transport-limits.ts';
 import { drawDurableShare } from '../../durable/databases.ts';
 import { drawBuilderShare } from '../builds/snapshot-builders.ts';
 import type { SimulationOptions } from '../run-options.ts';
@@ -17,6 +18,8 @@ const UNEVEN_FRACTION = 0.15;
 const SCALE = 128;
 const MIB = 2 ** 20 / SCALE;
 const DURATION_MS = 3000;
+/** Like the default, it outlasts the load and the checks for progress, but it is cheap to wait for. */
+const SNAPSHOT_INTERVAL_MS = 20_000;
 
 function scaledLimits(): NodeLimits {
   const sizes = Object.entries(NODE_LIMITS).filter(([name]) => name.endsWith('Bytes'));
@@ -38,8 +41,8 @@ function drawPlan(random: Random, hasDatabases: boolean): SpacePlan {
 }
 
 function drawDisks(random: Random, { isUneven }: SpacePlan): Partial<Profile> {
-  const { trailingLogs, snapshotInterval, snapshotThreshold } = defaultConfig();
-  const retention = { trailingLogs, snapshotIntervalMs: snapshotInterval, snapshotThreshold };
+  const { trailingLogs, snapshotThreshold } = defaultConfig();
+  const retention = { trailingLogs, snapshotIntervalMs: SNAPSHOT_INTERVAL_MS, snapshotThreshold };
   return {
     ...(random.next() < 0.7 && retention),
     nodes: oneOf(random, [3, 3, 3, 3, 1, 2, 5]),
@@ -48,6 +51,8 @@ function drawDisks(random: Random, { isUneven }: SpacePlan): Partial<Profile> {
     limits: scaledLimits(),
     maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES / SCALE,
     chunkBytes: MIB,
+    // With less, any heartbeat can evict a large snapshot.
+    transportBytes: TRANSPORT_LIMITS.maxBytes / SCALE,
     buffersPerSync: 8,
     neighbors: 0,
     // Go never refuses a command.

@@ -19,6 +19,8 @@ export type WaitFor = (isDone: () => boolean) => Promise<boolean>;
 
 /** Fills small disks, checks that a full cluster stays up, and that writes resume with room. */
 export class SmallDisks {
+  /** True if deletions have made the room. A lagging follower then needs the next snapshot. */
+  hasDeleted = false;
   readonly #cluster: SupervisedCluster;
   readonly #calls: Calls;
   readonly #plan: SpacePlan;
@@ -87,27 +89,29 @@ export class SmallDisks {
       if (!(await succeeds(attempt))) this.#violated('liveness-on-small-disks', what);
     };
     this.#checkRefusals();
-    const { crowded, isUneven, hasDatabases } = this.#plan;
+    const { remedy, isUneven, hasDatabases } = this.#plan;
     // The state's own growth must never strand a follower that is like its leader.
     const areAlike = !isUneven && !hasDatabases;
-    if (!(await succeeds((done) => this.#read(done)))) {
-      const { exemptions } = this.#cluster.world.checker.facts;
-      const mayLag = !areAlike || crowded !== 'none';
-      const isExcused = mayLag && isBacklogTooLarge(this.#cluster, this.#sent);
-      if (isExcused) exemptions.add('backlog-too-large');
-      else this.#violated('liveness-on-small-disks', 'no read succeeded on full disks');
-    }
+    const expectUnlessStranded: typeof expect = async (what, attempt) => {
+      if (await succeeds(attempt)) return;
+      const mayLag = !areAlike || this.#capacities().some(({ otherBytes }) => otherBytes > 0);
+      if (mayLag && isBacklogTooLarge(this.#cluster, this.#sent)) {
+        this.#cluster.world.checker.facts.exemptions.add('backlog-too-large');
+      } else this.#violated('liveness-on-small-disks', what);
+    };
+    await expectUnlessStranded('no read succeeded on full disks', (done) => this.#read(done));
     for (const capacity of this.#capacities()) capacity.otherBytes = 0;
-    // A follower that the state has outgrown can store neither deletions nor their snapshot.
-    const remedy = areAlike ? this.#plan.remedy : 'enlarge';
     this.#cluster.world.write?.('--', `remedy: ${remedy}`);
     if (remedy === 'delete') {
-      await expect('deletions did not succeed', (done) => this.#clients.deleteSome() && done());
-    } else {
+      const deleteAll = (done: () => void) => this.#clients.deleteSome() && done();
+      await expectUnlessStranded('deletions did not succeed', deleteAll);
+    }
+    // A follower that the state has outgrown may store neither the deletions nor their snapshot.
+    this.hasDeleted = remedy === 'delete' && areAlike;
+    if (!this.hasDeleted) {
       for (const capacity of this.#capacities()) capacity.totalBytes *= ENLARGEMENT;
     }
     await expect('writes did not resume', (done) => this.#clients.probe(done));
-    if (remedy === 'delete') this.#snapshotAll();
   }
 
   /** A small state must cause no refusal while a majority has its disks to itself. */
@@ -115,15 +119,6 @@ export class SmallDisks {
     const { load, crowded } = this.#plan;
     if (load === 'grows' || crowded !== 'none' || this.refusals === 0) return;
     this.#violated('no-needless-refusal', `${this.refusals} commands were refused`);
-  }
-
-  /** As the runbook says. A lagging follower may have no space for a snapshot from before. */
-  #snapshotAll(): void {
-    for (const node of this.#cluster.nodes) {
-      node.process?.deliver(0, () => {
-        if (node.raft !== null) this.#calls.track(node, 'snapshot', node.raft.snapshot(), {});
-      });
-    }
   }
 
   #read(done: () => void): void {
