@@ -1,5 +1,6 @@
 import { copyBytes } from '../../../internal/bytes.ts';
 import { Channel } from '../../../internal/channel.ts';
+import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import type { SimNetwork } from './network.ts';
@@ -23,6 +24,7 @@ export class SnapshotChunks {
   readonly #timeoutMs: number;
   readonly #chunks = new Channel<Uint8Array>(WINDOW_CHUNKS);
   #receiver: SimProcess | null = null;
+  #timeout: TimerHandle | null = null;
   #stopped = false;
   #isReset = false;
   #complete = false;
@@ -65,10 +67,16 @@ export class SnapshotChunks {
   /** The receiver's end; called inside its process. */
   open(receiver: SimProcess): AsyncIterable<Uint8Array> {
     this.#receiver = receiver;
-    receiver.setTimer(this.#timeoutMs, () => this.#chunks.close());
+    this.#timeout = receiver.setTimer(this.#timeoutMs, () => this.#chunks.close());
     const wake = this.#waiting;
     this.#sender.deliver(0, () => wake?.());
     return this.#read();
+  }
+
+  /** Ends the receiver's timeout, once it has responded. */
+  close(): void {
+    this.#timeout?.cancel();
+    this.#chunks.close();
   }
 
   async *#read(): AsyncGenerator<Uint8Array, void> {
