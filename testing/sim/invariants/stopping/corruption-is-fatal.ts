@@ -13,10 +13,16 @@ export const corruptionIsFatal: Invariant = {
   source:
     'Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018, §2.3',
   watch(_facts, violated) {
+    const snapshotFailures = new Map<string, number>();
     return {
       stepped({ id, disk, raft }, nowMs) {
         if (disk.corruptionSeenMs === null || raft === null) return;
-        if (raft.state() !== RaftState.Shutdown && nowMs > disk.corruptionSeenMs + GRACE_MS) {
+        // A snapshot reads only applied entries. It fails, and a later one can cover the entry.
+        const { code, count = 0 } = raft.status().snapshotFailure ?? {};
+        const isNew = code === 'ERR_STORE_CORRUPT' && snapshotFailures.get(id) !== count;
+        snapshotFailures.set(id, count);
+        if (isNew) disk.corruptionSeenMs = null;
+        else if (raft.state() !== RaftState.Shutdown && nowMs > disk.corruptionSeenMs + GRACE_MS) {
           violated(`${id} kept running after detecting log corruption`);
         }
       },
