@@ -66,6 +66,31 @@ it('keeps no spare when the remaining entries span two segments', async () => {
   await store.close();
 });
 
+it('recycles as many files as it is allowed, until that ends', async () => {
+  await using store = await newWALStore({ path, segmentBytes: SEGMENT_BYTES });
+  const files = async () => (await readdir(join(path, 'log'))).length;
+  await appendEntries(store, 101, 100_000);
+  await store.measureSpace(4 * SEGMENT_BYTES);
+  await store.deleteRange(1, 90);
+  await store.measureSpace(4 * SEGMENT_BYTES);
+  expect(await files()).toBe(2 + 4);
+  await appendEntries(store, 30, 100_000);
+  expect(await files()).toBe(2 + 4);
+  await store.measureSpace(0);
+  expect(await files()).toBe(5);
+  const logs = await Promise.all([91, 111, 131].map((index) => store.getLog(index)));
+  expect(logs).toEqual([91, 111, 131].map((index) => logOf(index, 1, 100_000)));
+});
+
+it('deletes the recycled files when it closes', async () => {
+  const store = await newWALStore({ path, segmentBytes: SEGMENT_BYTES });
+  await appendEntries(store, 101, 100_000);
+  await store.measureSpace(8 * SEGMENT_BYTES);
+  await store.deleteRange(1, 90);
+  await store.close();
+  expect(await logBytes()).toBeLessThan(MAX_REMAINING_BYTES);
+});
+
 it('reclaims log space after the node takes a snapshot', async () => {
   const store = await newWALStore({ path, segmentBytes: SEGMENT_BYTES });
   const [, transport] = newInmemTransport('a:1');

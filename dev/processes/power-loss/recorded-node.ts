@@ -7,6 +7,7 @@
 import { writeSync } from 'node:fs';
 import { newRaft, type Raft, silentLogger } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { bootstrapCluster } from '../../../raft/bootstrap.ts';
 import { defaultConfig } from '../../../raft/config.ts';
@@ -20,6 +21,8 @@ import {
   RequestVoteRequest,
 } from '../../../raft/ports/messages.ts';
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
+import { LMDBEnvironment } from '../../../store/lmdb/lmdb-environment.ts';
+import { openSegments, WALStore } from '../../../store/wal/wal-store.ts';
 import { type InmemTransport, newInmemTransportWithTimeout } from '../../../transport/index.ts';
 import { openStore, parseStoreName } from '../peer/stores.ts';
 import type { AcknowledgedEntry, Acknowledgment } from './acknowledged.ts';
@@ -157,7 +160,15 @@ class Peer {
   }
 }
 
-const store = await openStore(parseStoreName(storeName), directory);
+/** Opens a WAL whose segments are so small that a run fills and recycles many. */
+async function openSmallWAL(): Promise<WALStore> {
+  const database = await LMDBEnvironment.open(`${directory}/raft`, 'newWALStore');
+  const parts = { files: nodeFileSystem, database, owner: database.owner, segmentBytes: 16_384 };
+  return new WALStore(database, await openSegments(parts));
+}
+
+const name = parseStoreName(storeName);
+const store = name === 'wal' ? await openSmallWAL() : await openStore(name, directory);
 const snaps = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
 // Under strace on a busy machine, a response can take longer than any usual timeout.
 const [, trans] = newInmemTransportWithTimeout('node', NO_LIMIT_MS);

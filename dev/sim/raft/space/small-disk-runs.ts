@@ -47,7 +47,8 @@ function drawDisks(random: Random, { isUneven }: SpacePlan): Partial<Profile> {
     ...(random.next() < 0.7 && retention),
     nodes: oneOf(random, [3, 3, 3, 3, 1, 2, 5]),
     diskBytes: oneOf(random, isUneven ? [256] : [128, 128, 256]) * MIB,
-    segmentBytes: oneOf(random, [0, 8 * MIB]),
+    // Only small segments are recycled on such a disk.
+    segmentBytes: oneOf(random, [0, 0, 8 * MIB, 3 * MIB]),
     limits: scaledLimits(),
     maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES / SCALE,
     chunkBytes: MIB,
