@@ -25,6 +25,9 @@ import { serviceRunner } from './service.ts';
 import { snapshotRunner } from './snapshot-load.ts';
 
 const IDLE_MS = 3000;
+/** How often a compacting server checks whether a snapshot is due. */
+const CHECK_MS = 50;
+const FILL_ROUND = { warmUpSeconds: 0, seconds: 0.5 };
 
 function pidsOf(cluster: ProcessCluster, leader: string): number[] {
   const others = cluster.running().filter((id) => id !== leader);
@@ -70,9 +73,24 @@ async function measureClients(
 
 /** Runs three Raft nodes, with clients in the leader's process. */
 export async function nodeLoadRunner(clients: Clients, contender: NodeContender): Promise<Runner> {
-  const cluster = await startCluster(contender, {}, clients.clients);
+  const { compactedEntries: entries } = clients;
+  const compaction = {
+    snapshotThreshold: entries,
+    trailingLogs: entries,
+    snapshotInterval: CHECK_MS,
+  };
+  const cluster = await startCluster(contender, entries ? compaction : {}, clients.clients);
+  let needsFilling = entries !== undefined;
   return {
-    round: (length) => measureClients(cluster, clients, length),
+    async round(length) {
+      // From its third snapshot on, a log deletes as much as it appends.
+      while (needsFilling) {
+        await measureClients(cluster, clients, FILL_ROUND);
+        const state = await cluster.request(await cluster.leader(), 'state');
+        needsFilling = numberField(state, 'lastSnapshotIndex') < 3 * (entries ?? 0);
+      }
+      return measureClients(cluster, clients, length);
+    },
     ...steadyClusterHooks(cluster),
     async close() {
       try {

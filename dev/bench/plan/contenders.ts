@@ -41,8 +41,13 @@ export interface ReplicaContender extends BaseContender {
   readonly isOnFollower?: boolean;
 }
 
+/** Three processes that only send bytes and sync them. */
+interface LimitContender extends BaseContender {
+  readonly kind: 'limit';
+}
+
 /** What is measured in a row. */
-export type Contender = NodeContender | ReplicaContender;
+export type Contender = NodeContender | ReplicaContender | LimitContender;
 
 const node = { name: 'quorate, WAL', kind: 'ts', store: 'wal' } as const;
 const go = { name: 'Go, raft-wal', kind: 'go', store: 'wal' } as const;
@@ -58,6 +63,7 @@ export const contenders = {
   inlineFSM: { ...lmdb, name: 'quorate, inline FSM' },
   workerFSM: { ...lmdb, name: 'quorate, `newWorkerFSM`', hasWorkerFSM: true },
   bolt: { ...go, name: 'Go, BoltDB', store: 'boltdb' },
+  limit: { name: 'the limit', kind: 'limit', isReference: true },
   replica,
   follower: { ...replica, name: 'on a follower', isOnFollower: true },
   counter: { ...replica, name: 'counting replica', machine: 'counter' },
@@ -70,6 +76,7 @@ export const TUNED_GOGC = 400;
 
 /** Describes how a contender is tuned. */
 export function settingsOf(contender: Contender): string {
+  if (contender.kind === 'limit') return 'only sends and syncs';
   if (!('store' in contender)) return 'defaults';
   const gc = contender.kind === 'ts' ? '`tuneGC()`' : `\`GOGC=${TUNED_GOGC}\``;
   const { hasLargeBatches, tunesGC, maxRPCsInFlight, hasSnapshotWorker } = contender;

@@ -25,7 +25,12 @@ export interface Clients {
   readonly act: 'write' | 'read';
   readonly clients: number;
   readonly bytes: number;
+  /** The servers take a snapshot after this many entries, and keep as many. Default: never. */
+  readonly compactedEntries?: number;
 }
+
+/** How often the sustained rows compact their logs. It is the default of `maxLogBytes`. */
+export const COMPACTED_BYTES = 256 * 2 ** 20;
 
 /** One replica whose map has `keys` values of `bytes` each. */
 export interface LargeState {
@@ -114,7 +119,7 @@ function load(
   act: Clients['act'],
   clients: number,
   bytes = USUAL_BYTES,
-): Row {
+): Extract<Row, { kind: 'load' }> {
   const who = countOf(clients, WHO[act]);
   const size = bytes < KIB ? `${bytes} B` : `${bytes / KIB} KiB`;
   const name = act === 'write' ? `${who}, ${size}` : who;
@@ -164,6 +169,22 @@ function writeRows(scale: number): Row[] {
     { ...medium, name: `${medium.name}, no \`tuneGC()\`` },
     load('write/4k', hundreds, 'write', 256, 4 * KIB),
     load('write/64k', few, 'write', 16, 64 * KIB),
+  ];
+}
+
+/** Both sides compact after the same number of bytes. */
+function sustainedRows(divisor: number): Row[] {
+  const row = (id: string, tune: typeof batching, writers: number, bytes: number): Row => {
+    const ours = [tune(lmdb), tune(node), contenders.limit];
+    const baselines = [fullyTuned(bolt), fullyTuned(go), batching(go)];
+    const plain = load(`sustained/${id}`, { ours, baselines }, 'write', writers, bytes);
+    const compactedEntries = Math.ceil(COMPACTED_BYTES / bytes / divisor);
+    return { ...plain, name: `${plain.name}, compacting`, compactedEntries };
+  };
+  return [
+    row('1024', fullyTuned, 1024, USUAL_BYTES),
+    row('4k', fullyTuned, 256, 4 * KIB),
+    row('64k', withTunedGC, 16, 64 * KIB),
   ];
 }
 
@@ -301,6 +322,7 @@ export function defaultRows(divisor: number, scale = 1): Row[] {
     ...delayRows(),
     ...snapshotRows(divisor),
     ...writeRows(scale),
+    ...sustainedRows(divisor),
     ...[1, 64].map((readers) =>
       load(`read/${readers}`, versus<Contender>(node, go), 'read', readers),
     ),

@@ -1,6 +1,6 @@
 import type { Series } from '../measure/trial.ts';
 import { labelOf, settingsOf } from '../plan/contenders.ts';
-import { DISK_BYTES_PER_SECOND, FLUSH_MS } from '../plan/rows.ts';
+import { COMPACTED_BYTES, DISK_BYTES_PER_SECOND, FLUSH_MS } from '../plan/rows.ts';
 import { formatNumber, formatRange, formatRatio, formatTable, wrap } from './markdown.ts';
 import {
   type Field,
@@ -32,6 +32,11 @@ const SECTIONS = [
     ids: /^write\//,
     caption:
       "Three Raft nodes on loopback, with the writers in the leader's process. Both sides run with and without their [tuning](benchmarks.md#tuning-your-service).",
+  },
+  {
+    title: 'Sustained write throughput',
+    ids: /^sustained\//,
+    caption: `Each server takes a snapshot after ${COMPACTED_BYTES / 2 ** 20} MiB of commands, and keeps as much of its log. The rounds begin after the third snapshot. **The limit** is three Node.js processes that only send the bytes, and sync them to files that they overwrite.`,
   },
   {
     title: 'Read throughput',

@@ -119,7 +119,12 @@ function formatVerdicts(rows: readonly RowResult[]): string {
   ] as const;
   const lines = rows.flatMap(withUntunedRow).flatMap((row) => {
     const cells = pairs.map(([ours, other]) =>
-      compare([row], /^(delay|snapshot|write|read|heap|service|recovery)\//, ours.store, other.name)
+      compare(
+        [row],
+        /^(delay|snapshot|write|sustained|read|heap|service|recovery)\//,
+        ours.store,
+        other.name,
+      )
         .map(formatVerdict)
         .join(),
     );
