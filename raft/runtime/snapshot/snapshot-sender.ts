@@ -25,19 +25,30 @@ import type { FullSnapshots } from './full-snapshots.ts';
 
 const ONLY_VOTER_ADVICE = `this is the only voter: run "${QUORATE} snapshot" before you stop it`;
 
+type OnRefused = (peer: Progress, sizeBytes: number) => void;
+
 /** Sends snapshots to followers that need compacted entries (§7). Go: `sendLatestSnapshot`. */
 export class SnapshotSender {
   readonly #context: NodeContext;
+  readonly #onRefused: OnRefused;
   readonly #full: FullSnapshots | null;
   readonly #transfers = new TaskGroup();
   #sentBytes = 0;
   /** The number of full snapshots whose size is still being measured. */
   #measuring = 0;
 
-  /** @param full set if the snapshot store has only checkpoints */
-  constructor(context: NodeContext, full: FullSnapshots | null = null) {
+  /**
+   * @param full set if the snapshot store has only checkpoints
+   * @param onRefused called when a running follower has not accepted a stored snapshot
+   */
+  constructor(
+    context: NodeContext,
+    full: FullSnapshots | null = null,
+    onRefused: OnRefused = () => {},
+  ) {
     this.#context = context;
     this.#full = full;
+    this.#onRefused = onRefused;
   }
 
   /** Size of the last snapshot sent; 0 before the first, and Infinity while measuring one. */
@@ -100,10 +111,13 @@ export class SnapshotSender {
       });
       onReply({ reply: await this.#unlessStopped(this.#install(peer, meta, request, reader)) });
     } catch (error) {
-      const isLocalFailure =
-        (reader === null || hasReadFailed) && isCurrentAndReachable(this.#context, effect);
+      const isReachable = isCurrentAndReachable(this.#context, effect);
+      const isLocalFailure = isReachable && (reader === null || hasReadFailed);
+      // A full snapshot is always new.
+      const isRefusal = isReachable && !isLocalFailure && this.#full === null;
       onReply({ error: asError(error) });
       if (isLocalFailure) this.#context.stepPeer({ kind: 'readFailed', peer });
+      if (isRefusal) this.#onRefused(peer, this.#sentBytes);
     } finally {
       await reader?.release();
     }

@@ -1,24 +1,33 @@
-import type { NodeState } from '../../core/node-state.ts';
 import type { Progress } from '../../core/state-parts.ts';
 import type { NodeContext } from '../shared/context.ts';
+import type { SpaceParts } from './space-keeper.ts';
 import { policyOf } from './space-policy.ts';
 
-/** True if the leader has compacted entries that this follower lacks. */
-export function needsSnapshot({ terms, snapshotIndex }: NodeState, peer: Progress): boolean {
-  const firstIndex = terms.firstIndex || snapshotIndex + 1;
-  return Math.max(peer.reportedIndex, peer.matchIndex) + 1 < firstIndex;
-}
-
 /**
- * True if a running follower with little space keeps failing to take this leader's snapshot. The
- * commands since may have deleted data, so the next periodic snapshot must not wait for more.
+ * Takes a new snapshot for a follower that has no space for the last one, because the commands since
+ * may have deleted data. If it stays too small, that costs one snapshot per `snapshotInterval`.
  */
-export function hasStrandedFollower({ node, clock, dependencies }: NodeContext): boolean {
-  if (node.leadership === null || !policyOf(dependencies.config).snapshotsEarly) return false;
-  const sinceMs = clock.monotonicMs() - node.config.electionTimeoutMs;
-  const isStranded = (peer: Progress): boolean =>
-    peer.space !== null && peer.failures > 0 && peer.lastContactMs >= sinceMs;
-  return [...node.leadership.peers.values()].some(
-    (peer) => isStranded(peer) && needsSnapshot(node, peer),
-  );
+export class StrandedFollowers {
+  readonly #context: NodeContext;
+  readonly #parts: Pick<SpaceParts, 'fsm' | 'snapshots'>;
+  #takenMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: NodeContext, parts: Pick<SpaceParts, 'fsm' | 'snapshots'>) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Call this when a running follower has not accepted a snapshot of this size. */
+  refused({ space }: Progress, sizeBytes: number): void {
+    const { node, clock, dependencies } = this.#context;
+    const { fsm, snapshots } = this.#parts;
+    const { config } = dependencies;
+    const nowMs = clock.monotonicMs();
+    const isShort = space !== null && (space.isFull || space.room < sizeBytes);
+    if (!isShort || !policyOf(config).snapshotsEarly) return;
+    if (fsm.lastSeenIndex <= node.snapshotIndex || snapshots.isBusy) return;
+    if (nowMs - this.#takenMs < config.snapshotInterval) return;
+    this.#takenMs = nowMs;
+    void snapshots.takeEarly().error();
+  }
 }
