@@ -5,6 +5,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { measureLoad } from '../../processes/peer/bench.ts';
 import { print, serveLines } from '../../processes/peer/lines.ts';
@@ -96,7 +97,7 @@ if (leaderPort === undefined) {
   print({ event: 'ready' });
 }
 await serveLines(async ({ clients, bytes, seconds }: Clients & { readonly seconds: number }) => {
-  if (followers.size < 2) throw new Error('expected two followers');
+  while (followers.size < 2) await sleep(1);
   return measureLoad({ clients, warmUpSeconds: 0, seconds }, newWrite(bytes));
 });
 process.exit();
