@@ -2,12 +2,10 @@ import { readFileSync } from 'node:fs';
 import { defineConfig, type Rolldown, type UserConfig } from 'tsdown';
 import { cliAssets } from './dev/package/cli-assets.ts';
 
-const { exports, imports, bin } = JSON.parse(readFileSync('package.json', 'utf8'));
-const targets = Object.values<string | Record<string, string>>({
-  ...exports,
-  ...imports,
-  bin,
-}).flatMap((target) => (typeof target === 'string' ? target : Object.values(target)));
+const { exports, imports } = JSON.parse(readFileSync('package.json', 'utf8'));
+const targets = Object.values<string | Record<string, string>>({ ...exports, ...imports }).flatMap(
+  (target) => (typeof target === 'string' ? target : Object.values(target)),
+);
 
 /** The sources of the package.json targets that match `pattern`, which captures the entry name. */
 function entries(pattern: RegExp): Record<string, string> {
@@ -40,8 +38,6 @@ const common = {
   checks: { pluginTimings: false },
 } satisfies UserConfig;
 
-const CLI_LIBRARIES = /\/libraries\.ts$/;
-
 export default defineConfig([
   // The package. Its entry points share chunks, so each class exists once.
   {
@@ -53,25 +49,26 @@ export default defineConfig([
     // remove them from stack traces.
     inputOptions: { optimization: { inlineConst: { mode: 'all', pass: 3 } } },
     minify: 'dce-only',
-    deps: { neverBundle: [/^node:/, '#pino', CLI_LIBRARIES], onlyBundle: ['modern-tar'] },
+    deps: { neverBundle: [/^node:/, '#pino'], onlyBundle: ['modern-tar'] },
     plugins: [dropBareImports],
     outputOptions: {
       chunkFileNames: 'chunks/[name]-[hash].js',
-      paths: (id) => (CLI_LIBRARIES.test(id) ? './addons/cli/libraries.js' : id),
       minifyInternalExports: false,
       comments: { jsdoc: false },
     },
   },
-  // The CLI's libraries are separate, to keep their CommonJS shims out of browser chunks.
+  // The CLI has its own copy of what it needs, because loading a hundred chunks doubles its startup
+  // time. That also keeps its libraries' CommonJS shims out of browser chunks.
   {
     ...common,
     name: 'bundle',
-    entry: 'addons/cli/libraries.ts',
+    entry: 'addons/cli/main.ts',
     outDir: 'dist/bundle/addons/cli',
     platform: 'node',
-    minify: true,
+    // Stack traces keep their functions and names.
+    minify: { compress: false, mangle: { keepNames: true } },
     // With this optional dependency, cli-table3 would color its borders even in a pipe.
-    deps: { neverBundle: ['@colors/colors/safe'], onlyBundle: false },
+    deps: { neverBundle: ['@colors/colors/safe', '#pino'], onlyBundle: false },
     plugins: [cliAssets],
   },
   {

@@ -1,7 +1,9 @@
 /**
- * The CLI's third-party dependencies. The build bundles them into this module, so users do not need
+ * The CLI's third-party dependencies. The build bundles them into the CLI, so users do not need
  * to install them.
  */
-export { confirm, isCancel, text } from '@clack/prompts';
 export { default as Table } from 'cli-table3';
 export { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
+
+/** Loading the prompts takes as long as starting Node.js. */
+export const loadPrompts = () => import('@clack/prompts');

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import process from 'node:process';
 import { styleText } from 'node:util';
 import { printable } from '../../../internal/text.ts';
-import { confirm, isCancel, text } from '../libraries.ts';
+import { loadPrompts } from '../libraries.ts';
 import { Exit, Failure } from './exit.ts';
 import { wrapMessage } from './format.ts';
 
@@ -65,11 +65,13 @@ export const processTerminal: Terminal = {
   clear: () => console.clear(),
   async confirm(message) {
     if (!canPrompt()) return null;
+    const { confirm } = await loadPrompts();
     const answer = await prompt((options) => confirm({ ...options, message, initialValue: false }));
     return answer === true;
   },
   async ask(message) {
     if (!canPrompt()) return null;
+    const { isCancel, text } = await loadPrompts();
     const answer = await prompt((options) => text({ ...options, message }));
     return isCancel(answer) ? '' : answer;
   },
