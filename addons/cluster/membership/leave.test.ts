@@ -158,6 +158,25 @@ it.each(['join', 'init'] as const)('confirms its removal at the seeds of %s', as
   await expectRemoved(sim, n);
 });
 
+it.each([
+  ['hang', () => new Promise<string[]>(() => {})],
+  ['fail', () => Object(undefined)],
+])('leaves during an election although its seeds %s', async (_, broken) => {
+  const sim = new SimulatedCluster();
+  const { a, b } = await sim.three();
+  const d = await sim.start('d');
+  let seeds = () => Object([a.address]);
+  await sim.call(d, () => d.cluster.join(() => seeds(), { nonvoter: true }));
+  await sim.run(100);
+  seeds = broken;
+  await sim.restart(a);
+  await sim.until(() => d.raft.leader() === '');
+  const startMs = sim.world.scheduler.nowMs;
+  await leave(sim, d);
+  expect(sim.world.scheduler.nowMs - startMs).toBeLessThan(1500);
+  await sim.until(() => !b.members.includes('d*'));
+});
+
 it('does not resolve while its removal is not committed', async () => {
   const sim = new SimulatedCluster();
   const { a, b, c } = await sim.three();
