@@ -1,3 +1,4 @@
+import { hasMethod } from '../../../internal/type-guards.ts';
 import { type Configuration, serverOf } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
 import type { NodeContext } from '../shared/context.ts';
@@ -24,6 +25,10 @@ export class TakenAddress {
     const owner = before?.servers.find(({ address }) => address === self.address);
     if (owner === undefined || owner.id === self.id || role !== RaftState.Follower) return;
     const { address } = serverOf(configurations.latest, owner.id) ?? owner;
-    if (address !== self.address) this.#context.dependencies.trans.dropIncoming?.();
+    if (address === self.address) return;
+    const { trans } = this.#context.dependencies;
+    if (trans.dropIncoming) trans.dropIncoming();
+    // A wrapper has only the public method, which still sends the pending replies.
+    else if (hasMethod(trans, 'closeStreams')) trans.closeStreams();
   }
 }
