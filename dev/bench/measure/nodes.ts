@@ -80,16 +80,23 @@ export async function nodeLoadRunner(clients: Clients, contender: NodeContender)
     snapshotInterval: CHECK_MS,
   };
   const cluster = await startCluster(contender, entries ? compaction : {}, clients.clients);
-  let needsFilling = entries !== undefined;
+  let isFilled = entries === undefined;
+  let cycleSeconds = 0;
+  const measure = async (length: RoundDuration): Promise<Sample> => {
+    const sample = await measureClients(cluster, clients, length);
+    cycleSeconds = (entries ?? 0) / sample.value;
+    return sample;
+  };
   return {
     async round(length) {
       // From its third snapshot on, a log deletes as much as it appends.
-      while (needsFilling) {
-        await measureClients(cluster, clients, FILL_ROUND);
+      while (!isFilled) {
+        await measure(FILL_ROUND);
         const state = await cluster.request(await cluster.leader(), 'state');
-        needsFilling = numberField(state, 'lastSnapshotIndex') < 3 * (entries ?? 0);
+        isFilled = numberField(state, 'lastSnapshotIndex') >= 3 * (entries ?? 0);
       }
-      return measureClients(cluster, clients, length);
+      // Every round should include a compaction.
+      return measure({ ...length, seconds: Math.max(length.seconds, cycleSeconds) });
     },
     ...steadyClusterHooks(cluster),
     async close() {
