@@ -37,12 +37,8 @@ export const cliAssets: Rolldown.Plugin = {
     }
     this.emitFile({ type: 'asset', fileName: 'dashboard/page.html', source: page });
 
-    // modern-tar is the only package in the main bundle (`onlyBundle` in tsdown.config.ts).
-    const files = [
-      ...this.getModuleIds(),
-      ...Object.keys(metafile.inputs),
-      'node_modules/modern-tar',
-    ];
+    // The CLI includes modern-tar, the only package in the main bundle.
+    const files = [...this.getModuleIds(), ...Object.keys(metafile.inputs)];
     this.emitFile({ type: 'asset', fileName: 'LICENSES.txt', source: licensesOf(files) });
   },
 };

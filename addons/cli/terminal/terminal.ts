@@ -24,7 +24,10 @@ export interface Terminal {
   ask(question: string): Promise<string | null>;
 }
 
-type PromptOptions = Pick<Parameters<typeof text>[0], 'input' | 'output' | 'signal'>;
+type PromptOptions = Pick<
+  Parameters<Awaited<ReturnType<typeof loadPrompts>>['text']>[0],
+  'input' | 'output' | 'signal'
+>;
 
 const CTRL_D = '\u0004';
 
