@@ -191,8 +191,13 @@ describe(`the playground in ${BROWSER}`, () => {
     await page.locator('[data-server=n3]').click();
     const stop = await page.waitForSelector('.actions ::-p-text(Stop)');
     await stop?.hover();
-    for (const clickCount of [1, 2]) {
-      await clickAgain(page, clickCount);
+    const point = await stop?.clickablePoint();
+    for (const detail of [1, 2]) {
+      // Firefox counts real clicks by the time between them.
+      const init = { bubbles: true, detail, x: 0, y: 0, ...point };
+      await page.evaluate((at) => {
+        document.elementFromPoint(at.x, at.y)?.dispatchEvent(new MouseEvent('click', at));
+      }, init);
       await page.waitForSelector('.actions ::-p-text(Start with an empty disk)');
     }
     await page.locator('.actions ::-p-text(Write a value)').click({ count: 2 });
