@@ -1,3 +1,4 @@
+import { reserveOf } from '../../../../internal/files/disk-space.ts';
 import type { Random } from '../../../../internal/random.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import type { DiskCapacity } from '../../../../testing/sim/disk/disk-capacity.ts';
@@ -16,6 +17,11 @@ const ENLARGEMENT = 16;
 
 /** Runs the simulation until `isDone`. Returns false if the cluster stalls first. */
 export type WaitFor = (isDone: () => boolean) => Promise<boolean>;
+
+/** True if another program, or an LMDB file that has grown, leaves less for snapshots. */
+function hasLostSpace(capacity: DiskCapacity): boolean {
+  return capacity.otherBytes > 0 || capacity.space.reusableBytes > reserveOf(capacity);
+}
 
 /** Fills small disks, checks that a full cluster stays up, and that writes resume with room. */
 export class SmallDisks {
@@ -94,7 +100,7 @@ export class SmallDisks {
     const areAlike = !isUneven && !hasDatabases;
     const expectUnlessStranded: typeof expect = async (what, attempt) => {
       if (await succeeds(attempt)) return;
-      const mayLag = !areAlike || this.#capacities().some(({ otherBytes }) => otherBytes > 0);
+      const mayLag = !areAlike || this.#capacities().some(hasLostSpace);
       if (mayLag && isBacklogTooLarge(this.#cluster, this.#sent)) {
         this.#cluster.world.checker.facts.exemptions.add('backlog-too-large');
       } else this.#violated('liveness-on-small-disks', what);
