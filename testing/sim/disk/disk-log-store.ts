@@ -39,7 +39,9 @@ export class DiskStore implements LogStore, StableStore {
     this.#process = process;
     this.#readDelayMs = readDelayMs;
     const { capacity } = disk;
-    if (capacity !== null) this.measureSpace = async () => this.read(() => capacity.measureLog());
+    if (capacity === null) return;
+    const measure = () => ({ ...capacity.measureLog(), neverShrinks: true });
+    this.measureSpace = async () => this.read(measure);
   }
 
   firstIndex(): MaybePromise<number> {

@@ -1,4 +1,3 @@
-import { reserveOf } from '../../../../internal/files/disk-space.ts';
 import type { Random } from '../../../../internal/random.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
 import type { DiskCapacity } from '../../../../testing/sim/disk/disk-capacity.ts';
@@ -17,13 +16,6 @@ const ENLARGEMENT = 16;
 
 /** Runs the simulation until `isDone`. Returns false if the cluster stalls first. */
 export type WaitFor = (isDone: () => boolean) => Promise<boolean>;
-
-type Attempt = (done: () => void) => void;
-
-/** True if another program, or an LMDB file that has grown, leaves less for snapshots. */
-function hasLostSpace(capacity: DiskCapacity): boolean {
-  return capacity.otherBytes > 0 || capacity.space.reusableBytes > reserveOf(capacity);
-}
 
 /** Fills small disks, checks that a full cluster stays up, and that writes resume with room. */
 export class SmallDisks {
@@ -79,7 +71,7 @@ export class SmallDisks {
 
   /** Call this once the faults have stopped. It leaves the cluster with room. */
   async recover(waitFor: WaitFor): Promise<void> {
-    const succeeds = async (attempt: Attempt): Promise<boolean> => {
+    const succeeds = async (attempt: (done: () => void) => void): Promise<boolean> => {
       let isDone = false;
       const retry = (): void => {
         if (isDone) return;
@@ -93,33 +85,33 @@ export class SmallDisks {
       isDone = true;
       return hasSucceeded;
     };
+    const expect = async (what: string, attempt: (done: () => void) => void): Promise<void> => {
+      if (!(await succeeds(attempt))) this.#violated('liveness-on-small-disks', what);
+    };
     this.#checkRefusals();
     const { remedy, isUneven, hasDatabases } = this.#plan;
     // The state's own growth must never strand a follower that is like its leader.
     const areAlike = !isUneven && !hasDatabases;
-    const expectUnlessStranded = async (what: string, attempt: Attempt): Promise<boolean> => {
-      if (await succeeds(attempt)) return true;
-      const mayLag = !areAlike || this.#capacities().some(hasLostSpace);
+    const expectUnlessStranded: typeof expect = async (what, attempt) => {
+      if (await succeeds(attempt)) return;
+      const mayLag = !areAlike || this.#capacities().some(({ otherBytes }) => otherBytes > 0);
       if (mayLag && isBacklogTooLarge(this.#cluster, this.#sent)) {
         this.#cluster.world.checker.facts.exemptions.add('backlog-too-large');
       } else this.#violated('liveness-on-small-disks', what);
-      return false;
     };
     await expectUnlessStranded('no read succeeded on full disks', (done) => this.#read(done));
     for (const capacity of this.#capacities()) capacity.otherBytes = 0;
     this.#cluster.world.write?.('--', `remedy: ${remedy}`);
     if (remedy === 'delete') {
       const deleteAll = (done: () => void) => this.#clients.deleteSome() && done();
-      const haveCommitted = await expectUnlessStranded('deletions did not succeed', deleteAll);
-      // A follower that the state has outgrown may store neither the deletions nor their snapshot.
-      this.hasDeleted = haveCommitted && areAlike;
+      await expectUnlessStranded('deletions did not succeed', deleteAll);
     }
+    // A follower that the state has outgrown may store neither the deletions nor their snapshot.
+    this.hasDeleted = remedy === 'delete' && areAlike;
     if (!this.hasDeleted) {
       for (const capacity of this.#capacities()) capacity.totalBytes *= ENLARGEMENT;
     }
-    if (!(await succeeds((done) => this.#clients.probe(done)))) {
-      this.#violated('liveness-on-small-disks', 'writes did not resume');
-    }
+    await expect('writes did not resume', (done) => this.#clients.probe(done));
   }
 
   /** A small state must cause no refusal while a majority has its disks to itself. */
