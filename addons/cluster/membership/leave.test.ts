@@ -137,8 +137,11 @@ it.each(['join', 'init'] as const)('confirms its removal at the seeds of %s', as
   const [n, old, stale] = [await sim.start('n'), await sim.start('a'), await sim.start('stale')];
   let seeds = [n.address, old.address];
   const [founder, joiner] = how === 'init' ? [n, old] : [old, n];
+  const mistake = () => expect(sim.call(n, () => n.cluster.init([]))).rejects.toThrow();
+  await mistake();
   await sim.call(founder, () => founder.cluster.init(() => seeds));
   await sim.call(joiner, () => joiner.cluster.join(() => seeds));
+  await mistake();
   await sim.call(stale, () => stale.cluster.join(seeds, { nonvoter: true }));
   if (how === 'init') await sim.call(n, () => n.raft.leadershipTransfer());
   await sim.until(() => old.raft.state() === RaftState.Leader);
