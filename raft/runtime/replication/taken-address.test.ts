@@ -2,9 +2,10 @@ import { expect, it, vi } from 'vitest';
 import { SimulatedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 
 it.each([
-  ['sim:c', 1],
-  ['sim:elsewhere', 0],
-])('closes the connections of a follower at %s %i times when c moves', async (address, times) => {
+  ['dropIncoming', 'sim:c', 1],
+  ['closeStreams', 'sim:c', 1],
+  ['dropIncoming', 'sim:elsewhere', 0],
+])('calls %s on a follower at %s %i times when c moves', async (method, address, times) => {
   const sim = new SimulatedCluster();
   const { a, b: oldB, c: oldC } = await sim.three();
   const d = await sim.joined('d', a);
@@ -12,9 +13,12 @@ it.each([
   await sim.run(100);
   const c = await sim.restart(oldC, 'sim:new');
   const b = await sim.restart(oldB, address);
-  const [closesB, closesD] = [b, d].map(({ raft }) =>
-    vi.spyOn(Object(raft.access.dependencies.trans), 'dropIncoming'),
-  );
+  const [closesB, closesD] = [b, d].map(({ raft }) => {
+    const { trans } = raft.access.dependencies;
+    // A wrapped transport has only the public method.
+    if (method === 'closeStreams') Object.assign(trans, { dropIncoming: undefined });
+    return vi.spyOn(Object(trans), method);
+  });
   await sim.run(1000);
   for (const one of [c, b]) await sim.call(one, () => one.cluster.join([a.address]));
   await sim.call(b, () => b.apply('x'));
