@@ -175,8 +175,10 @@ function writeRows(scale: number): Row[] {
 /** Both sides compact after the same number of bytes. */
 function sustainedRows(divisor: number): Row[] {
   const row = (id: string, tune: typeof batching, writers: number, bytes: number): Row => {
-    const ours = [tune(lmdb), tune(node), contenders.limit];
-    const baselines = [fullyTuned(bolt), fullyTuned(go), batching(go)];
+    // BoltDB stalls for longer than a round may take when it deletes a million small entries.
+    const [databases, goDatabases] = bytes > USUAL_BYTES ? [[lmdb], [bolt]] : [[], []];
+    const ours = [...[...databases, node].map(tune), contenders.limit];
+    const baselines = [...[...goDatabases, go].map(fullyTuned), batching(go)];
     const plain = load(`sustained/${id}`, { ours, baselines }, 'write', writers, bytes);
     const compactedEntries = Math.ceil(COMPACTED_BYTES / bytes / divisor);
     return { ...plain, name: `${plain.name}, compacting`, compactedEntries };
