@@ -5,10 +5,11 @@ import { KIB, MIB, startOnDisks } from '../../../dev/fixtures/small-disk-cluster
 const BUDGET_BYTES = 256 * KIB;
 
 /** Starts a server that has compacted its log this many times. */
-async function compacted(times: number) {
+async function compacted(times: number, gapMs = 0) {
   const cluster = await startOnDisks([64 * MIB], { maxLogBytes: BUDGET_BYTES });
   const { time, leader, send, diskOf } = cluster;
   for (let count = 0; count < times; count += 1) {
+    await time.pass(gapMs);
     await send(Sized.Rewrite, 1);
     await time.result(leader.raft.snapshot());
   }
@@ -24,6 +25,15 @@ it('lets a busy log recycle its budget, until it is idle', async () => {
   expect(disk.recycledBytes).toBe(BUDGET_BYTES);
   await time.pass(130_000);
   expect(disk.recycledBytes).toBe(0);
+});
+
+it.each([
+  [90_000, BUDGET_BYTES],
+  [125_000, 0],
+])('with compactions %i ms apart, recycles %i bytes until the next', async (gapMs, bytes) => {
+  const { time, disk } = await compacted(2, gapMs);
+  await time.pass(90_000);
+  expect(disk.recycledBytes).toBe(bytes);
 });
 
 it('stops recycling when space is short', async () => {
