@@ -109,7 +109,7 @@ const VERDICTS_CAPTION =
   'An empty cell was not measured. Workloads with a round trip compare median write latency, and ' +
   'the 400 MB snapshots compare p99 latency. The snapshot transfer and failover compare elapsed ' +
   'time. Writers and readers on loopback compare throughput. ' +
-  "The Raft API's workloads take no snapshots unless their description says so.";
+  "The Raft API's workloads take no snapshots unless their description mentions snapshots or compacting.";
 
 function formatVerdicts(rows: readonly RowResult[]): string {
   const pairs = [
