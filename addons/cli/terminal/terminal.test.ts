@@ -2,7 +2,6 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import process from 'node:process';
 import { PassThrough } from 'node:stream';
-import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { withEscapes } from '../../../dev/documentation/terminal-svg.ts';
 import { quorate } from '../../../dev/fixtures/admin/admin-cluster.ts';
@@ -32,7 +31,7 @@ it.each([
   const answer = processTerminal[method]('Continue?');
   if (typed === null) input.end();
   else input.write(typed);
-  expect(await Promise.race([answer, setImmediate('pending')])).toBe(expected);
+  expect(await answer).toBe(expected);
 });
 
 const EVIL = '\u001B[2J\u001B]52;c;aGk=\u0007\u009B\r\ndo: give up';
