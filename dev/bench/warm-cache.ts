@@ -5,7 +5,13 @@ import process from 'node:process';
 import { pathToFileURL } from 'node:url';
 import { COMPILE_CACHE, ROOT } from '../root.ts';
 
-const MEASURED = '{dev/bench,dev/processes/peer,examples/raft-kv}/**/*.ts';
+/** The library is listed too, because it loads some modules only on demand, or in a thread. */
+const MEASURED = [
+  '{dev/bench,dev/processes/peer,examples/raft-kv}/**/*.ts',
+  '{addons,internal,observer,raft,snapshot,store,transport,worker}/**/*.ts',
+];
+/** The CLI is measured as a bundle. */
+const SKIPPED = ['**/*.test.ts', 'addons/cli/**'];
 
 /**
  * Fills the compile cache, so that no measured child process has to strip types. Loading the
@@ -13,7 +19,7 @@ const MEASURED = '{dev/bench,dev/processes/peer,examples/raft-kv}/**/*.ts';
  */
 export function warmCompileCache(checkout = ROOT): void {
   Object.assign(process.env, COMPILE_CACHE);
-  const files = globSync(MEASURED, { cwd: checkout, exclude: ['**/*.test.ts'] });
+  const files = globSync(MEASURED, { cwd: checkout, exclude: SKIPPED });
   // Node.js loads all modules before it runs the first, which exits.
   const input = ['data:text/javascript,process.exit()']
     .concat(files.map((file) => pathToFileURL(resolve(checkout, file)).href))
