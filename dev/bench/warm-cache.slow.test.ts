@@ -14,7 +14,7 @@ const STRIPS = `
 
 it('spares measured processes the stripper, also for modules that load on demand', () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'quorate-warm-cache-'));
-  const run = (cache, input) =>
+  const run = (cache: string, input: string) =>
     execFileSync(process.execPath, ['--input-type=module'], {
       cwd: ROOT,
       env: { NODE_COMPILE_CACHE: join(directory.path, cache) },
