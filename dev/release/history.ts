@@ -6,8 +6,8 @@ import { ROOT } from '../root.ts';
 /** The directory with one fixture folder per release, relative to the repository root. */
 export const RELEASES = 'dev/release/directories/releases';
 
-/** The commit of 2.0.0, the last release before the first tag. */
-export const UNTAGGED_RELEASE = '2de4caea31d7d5d7fe8d1c819f6c7ab43ba79fbe';
+/** The commit of 3.0.0, the last release before the first tag. */
+export const UNTAGGED_RELEASE = '1ba6148ef931e86e1333c7e288bb27e970981635';
 
 /** Runs git and returns its trimmed stdout. @throws Error if git fails */
 export function git(args: readonly string[], cwd = ROOT): string {

@@ -30,8 +30,8 @@ const STEPS = [
 
 beforeAll(async () => {
   if (tag !== null) return;
-  // Each version has fixtures, so a second one after 2.0.0 means that this clone lacks a tag.
-  const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !/^[12]\.0\.0/.test(one));
+  // Each version has fixtures, so a second one after 3.0.0 means that this clone lacks a tag.
+  const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !/^[1-3]\.0\.0/.test(one));
   expect(versions, 'the last release has no tag: fetch the full history and tags').toHaveLength(1);
 });
 
