@@ -12,7 +12,7 @@ import { ROOT } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
 import { extractExamples, transpileExample } from './programs.ts';
 
-const PAGE = 'docs/guides/browser.md';
+const PAGE = 'docs/replicas/browser.md';
 
 it(`runs the server and browser examples from ${PAGE} in ${BROWSER}`, async () => {
   const [, port = ''] = (await freeAddress()).split(':');

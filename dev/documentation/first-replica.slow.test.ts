@@ -29,8 +29,8 @@ async function replayConsole(service: ProcessCluster, console: string): Promise<
   }
 }
 
-describe('docs/getting-started/quickstart.md', () => {
-  const [program = ''] = readCodeBlocks('docs/getting-started/quickstart.md', 'js');
+describe('docs/replicas/quickstart.md', () => {
+  const [program = ''] = readCodeBlocks('docs/replicas/quickstart.md', 'js');
 
   it('does not start over on a wrong path', async () => {
     await using service = await startService(documentedProgram(program, onFreePorts));
@@ -80,10 +80,7 @@ describe('docs/getting-started/quickstart.md', () => {
       text.replace('new Date()', "new Date('2026-12-17T03:05:00Z')").replace('60_000)', '100)');
     expect(atNight(program)).toMatch(/T03:05:00Z[\s\S]*, 100\);/);
     await using service = await startService(documentedProgram(atNight(program), onFreePorts));
-    const [, before = '', after = ''] = readCodeBlocks(
-      'docs/getting-started/quickstart.md',
-      'console',
-    );
+    const [, before = '', after = ''] = readCodeBlocks('docs/replicas/quickstart.md', 'console');
     await replayConsole(service, before);
     await waitFor('the report', async () => printedLines(service).length > 0);
     await service.stop('a');

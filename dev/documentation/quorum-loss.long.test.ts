@@ -37,7 +37,7 @@ it(`recovers replicas after losing two of three disks by following ${DISASTER_RE
   const printed =
     readCodeBlocks(DISASTER_RECOVERY, 'text').find((text) => text.includes('last entry')) ??
     'nothing';
-  const [program = ''] = readCodeBlocks('docs/getting-started/quickstart.md', 'js');
+  const [program = ''] = readCodeBlocks('docs/replicas/quickstart.md', 'js');
   await using service = await startService(documentedProgram(program, onFreePorts));
   const data = join(service.directory, 'data');
   const put = { method: 'PUT', body: '"kept"' };

@@ -16,7 +16,7 @@ const PRIMARY = `
   const all = [1, 2, 3, 4].map(() => cluster.fork());
   process.once('SIGTERM', () => all.forEach((one) => one.process.kill()));`;
 
-it('runs the docs/guides/diskless-workers.md job on one of four diskless workers, which all leave on SIGTERM', async () => {
+it('runs the docs/replicas/diskless-workers.md job on one of four diskless workers, which all leave on SIGTERM', async () => {
   const directory = userDirectory();
   onTestFinished(() => killChildren().then(() => rm(directory, { recursive: true, force: true })));
   const addresses = [await freeAddress(), await freeAddress(), await freeAddress()];
@@ -29,7 +29,7 @@ it('runs the docs/guides/diskless-workers.md job on one of four diskless workers
     await writeFile(join(directory, name), adapted);
     return join(directory, name);
   };
-  const [replica = '', worker = ''] = readCodeBlocks('docs/guides/diskless-workers.md', 'js');
+  const [replica = '', worker = ''] = readCodeBlocks('docs/replicas/diskless-workers.md', 'js');
   const script = await save('replica.mjs', replica);
   for (const id of ['a', 'b', 'c']) startProgram(script, [id]);
   await initCluster(addresses[0] ?? '');

@@ -23,7 +23,7 @@ function findCodeBlock(page: string, language: string, part: string): string {
   return block;
 }
 
-/** Installs the docs/getting-started/quickstart.md service on free ports, with an isolated pm2. */
+/** Installs the docs/replicas/quickstart.md service on free ports, with an isolated pm2. */
 async function install(port: number) {
   const cwd = await temporaryDirectory(onTestFinished);
   const { PATH: path } = process.env;
@@ -38,7 +38,7 @@ async function install(port: number) {
   await writeFile(join(cwd, 'package.json'), '{}');
   await writeFile(
     join(cwd, 'server.mjs'),
-    remapPorts(findCodeBlock('docs/getting-started/quickstart.md', 'js', 'startReplica')),
+    remapPorts(findCodeBlock('docs/replicas/quickstart.md', 'js', 'startReplica')),
   );
   await writeFile(
     join(cwd, 'ecosystem.config.cjs'),
@@ -46,11 +46,11 @@ async function install(port: number) {
   );
   await writeFile(
     join(cwd, 'replica.mjs'),
-    remapPorts(findCodeBlock('docs/guides/diskless-workers.md', 'js', 'data/')),
+    remapPorts(findCodeBlock('docs/replicas/diskless-workers.md', 'js', 'data/')),
   );
   await writeFile(
     join(cwd, 'worker.mjs'),
-    remapPorts(findCodeBlock('docs/guides/diskless-workers.md', 'js', 'voter: false')),
+    remapPorts(findCodeBlock('docs/replicas/diskless-workers.md', 'js', 'voter: false')),
   );
   await sh(`npm install --no-audit --no-fund --ignore-scripts pm2@7.0.4 '${ROOT}'`);
   onTestFinished(async () => void (await sh('pm2 kill')));
@@ -109,11 +109,11 @@ it('keeps two of three voters writable during the pm2 reload in docs/operations/
   for (const key of acknowledged) expect(await request(0, key), key).toBe('1\n');
 });
 
-it('starts and reloads four diskless workers under pm2 as in docs/guides/diskless-workers.md', async (context) => {
+it('starts and reloads four diskless workers under pm2 as in docs/replicas/diskless-workers.md', async (context) => {
   needs(context, 'sh');
   const { sh, createCluster, logOfPm2 } = await install(await findPorts(FIRST_PORT));
   const [start = '', reload = ''] = findCodeBlock(
-    'docs/guides/diskless-workers.md',
+    'docs/replicas/diskless-workers.md',
     'sh',
     'pm2 start',
   ).split('\n');

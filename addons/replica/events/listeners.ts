@@ -20,7 +20,7 @@ export interface AppliedCommand {
 }
 
 /**
- * Maps each replica event to its listener's argument. See `docs/guides/replicas.md`.
+ * Maps each replica event to its listener's argument. See `docs/replicas/replicas.md`.
  *
  * @experimental
  */

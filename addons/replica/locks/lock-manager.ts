@@ -35,7 +35,7 @@ export interface LockManagerSnapshot {
 
 /**
  * Provides distributed locks through the `LockManager` interface (`navigator.locks`) of the
- * [Web Locks API](https://w3c.github.io/web-locks/). `docs/guides/distributed-locks.md` lists the differences.
+ * [Web Locks API](https://w3c.github.io/web-locks/). `docs/replicas/distributed-locks.md` lists the differences.
  *
  * @experimental
  */
