@@ -1,4 +1,4 @@
-# Publishes a tag to npm, and its site to GitHub Pages. CONTRIBUTING.md has the steps of a release.
+# Publishes a tag to npm, and its site to GitHub Pages. See docs/maintainers/releasing.md.
 # This workflow has not run yet: the project has neither an address nor its name on npm.
 name: release
 
