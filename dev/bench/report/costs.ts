@@ -4,7 +4,7 @@ import { formatNumber, formatTable, wrap } from './markdown.ts';
 import { comparedSeries, fastestBaseline, medianOf, type RowResult, ratioOf } from './results.ts';
 
 const CAPTION =
-  "The next table divides the baseline's CPU time by quorate's, for [single operations](#operations) " +
+  "The next table divides the baseline's CPU time by quorate's, for single operations " +
   'without `tuneGC()`. **Above 1, quorate uses less.**';
 
 function costRatioOf(row: RowResult): Interval | undefined {

@@ -7,7 +7,7 @@ import { formatTargets } from './targets.ts';
 export function resultsPage(results: Results): string {
   return `# Benchmark results
 
-[Benchmarks](benchmarks.md) has the summary, the method and the caveats. Each figure here is the
+[Benchmarks](benchmarks.md) has the summary and the caveats. Each figure here is the
 median of at least three rounds, followed by the lowest and the highest round.
 
 - **Ratio** compares the preceding column with the line marked "baseline". **Above 1, quorate did

@@ -104,12 +104,13 @@ export function withUntunedRow(row: RowResult): RowResult[] {
 }
 
 const VERDICTS_CAPTION =
-  'The table shows which side did better with each pair of log stores. It names a winner only if ' +
-  'every round of one side beat every round of the other, and the medians differ by more than 5%. ' +
-  'An empty cell was not measured. Workloads with a round trip compare median write latency, and ' +
-  'the 400 MB snapshots compare p99 latency. The snapshot transfer and failover compare elapsed ' +
-  'time. Writers and readers on loopback compare throughput. ' +
-  "The Raft API's workloads take no snapshots unless their description mentions snapshots or compacting.";
+  'The table shows which side did better with each pair of log stores. A winner beat the other ' +
+  'side in every pairing of rounds, and by more than 5% in the median. An empty cell was not measured.';
+
+const VERDICTS_MEASURES =
+  'Workloads with a round trip compare median write latency, and the 400 MB snapshots compare p99 ' +
+  'latency. The snapshot transfer and failover compare elapsed time. Writers and readers on ' +
+  'loopback compare throughput, and take snapshots only where the row says "compacting".';
 
 function formatVerdicts(rows: readonly RowResult[]): string {
   const pairs = [
@@ -143,7 +144,8 @@ export function formatSummary(rows: readonly RowResult[]): string {
     ...compare(rows, /^service\//).flatMap((each) => [formatService(each), formatMemory(each)]),
   ];
   const list = notes.map((line) => wrap(`- ${line}`)).join('\n');
-  return [wrap(VERDICTS_CAPTION), formatVerdicts(rows), list, ...formatCosts(rows)].join('\n\n');
+  const captions = [VERDICTS_CAPTION, VERDICTS_MEASURES].map(wrap);
+  return [...captions, formatVerdicts(rows), list, ...formatCosts(rows)].join('\n\n');
 }
 
 /** Compares each of a store's configurations with the next one, which lacks some of its settings. */
