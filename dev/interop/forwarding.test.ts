@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
-import { afterEach, expect, it, onTestFinished } from 'vitest';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { serveCluster } from '../../addons/cluster/index.ts';
 import { defaultConfig, newRaft, silentLogger } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
@@ -27,7 +27,7 @@ async function start(localID: string) {
   const config = { ...defaultConfig(), localID, logger: silentLogger };
   const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);
   onTestFinished(() => raft.shutdown({ transferLeadership: false }));
-  return { raft, cluster: serveCluster(raft), address: transport.localAddr() };
+  return { raft, fsm, cluster: serveCluster(raft), address: transport.localAddr() };
 }
 
 it('forwards while a Go server follows, and says why it cannot while one leads', async () => {
@@ -103,4 +103,14 @@ it('is ready and writes under a Go leader with the recipe of the mixed-cluster p
   await expect.poll(isReady, POLL_OPTIONS).toBe(true);
   await write(utf8(JSON.stringify({ op: 'set', key: 'k', value: 'direct' })));
   await expect.poll(value, POLL_OPTIONS).toBe('direct');
+});
+
+it("throws the FSM's rejection from the recipe's write under a Node.js leader", async () => {
+  const { raft, fsm, cluster, address } = await start('a');
+  await cluster.init([address], 0);
+  await cluster.readIndex(0);
+  const { write } = (await importRecipe()).duringMigration(raft, cluster, () => '');
+  await write(COMMAND);
+  vi.spyOn(fsm, 'apply').mockImplementation(() => Object(new Error('that key already exists')));
+  await expect(write(COMMAND)).rejects.toThrow('that key already exists');
 });
