@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
 import { Configuration } from '../../index.ts';
 import type { RaftProbeResult } from '../admin/diagnosis/status-responses.ts';
 import { RequestClient } from '../admin/protocol/request-client.ts';
@@ -10,7 +10,7 @@ const MINUTE_MS = 60_000;
 
 /** Starts a follower whose leader drops requests, and answers probes as Go does. */
 async function followGo() {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a, b] = [await sim.found('a', { serves: 'nothing' }), await sim.start('b')];
   await sim.call(a, () => a.raft.addVoter('b', b.address));
   const reply: RaftProbeResult = { id: 'a', term: 2, lastIndex: 3 };
@@ -54,7 +54,7 @@ it.each<[string, Partial<RaftProbeResult> | null]>([
 });
 
 it('asks a node that has replaced a Go server within one term', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const servers = ['a', 'b', 'c'].map((id) => ({ id, address: `sim:${id}` }));
   const imports = { members: new Configuration(servers), clusterID: '' };
   const config = { heartbeatTimeout: 20_000, electionTimeout: 20_000 };

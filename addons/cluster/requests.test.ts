@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { startImported } from '../../dev/sim/cluster/imported-server.ts';
-import { SimulatedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState } from '../../index.ts';
 
 const CLUSTER = '0123456789abcdef';
@@ -11,11 +11,11 @@ const ONE_WITHOUT_ID: [string, string][] = [
 ];
 
 /** The absent z keeps a leader from getting an ID. */
-const start = (sim: SimulatedCluster, id: string, clusterID: string, site = '') =>
+const start = (sim: ScriptedCluster, id: string, clusterID: string, site = '') =>
   startImported(sim, id, { members: 'a b* z*', clusterID, site });
 
 it.each(ONE_WITHOUT_ID)('lets a leader of cluster "%s" serve a member of "%s"', async (...ids) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a, b] = [await start(sim, 'a', ids[0]), await start(sim, 'b', ids[1])];
   await sim.call(b, () => b.apply('x'));
   await sim.call(b, () => b.cluster.readIndex());
@@ -27,7 +27,7 @@ it.each(ONE_WITHOUT_ID)('lets a leader of cluster "%s" serve a member of "%s"', 
 });
 
 it.each(ONE_WITHOUT_ID)('keeps a namesake of cluster "%s" from serving "%s"', async (...ids) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const other = await start(sim, 'a', ids[0], 'other-');
   const [a, b] = [await start(sim, 'a', ids[1]), await start(sim, 'b', ids[1])];
   await sim.until(() => b.raft.leader() !== '' && other.raft.state() === RaftState.Leader);

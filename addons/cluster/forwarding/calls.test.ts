@@ -1,8 +1,8 @@
 import { expect, expectTypeOf, it, vi } from 'vitest';
 import {
   type RunningServer,
+  ScriptedCluster,
   type ServerOptions,
-  SimulatedCluster,
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState, type Timeout } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -42,7 +42,7 @@ function serve({ raft, id, fsm }: RunningServer) {
 }
 
 async function three(options: ServerOptions = {}) {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const serves = 'nothing';
   const first = await sim.found('a', { serves, ...options });
   const start = async (server: RunningServer) => {
@@ -317,7 +317,7 @@ it('fails at once, even with a large argument, if the leader does not know calls
 });
 
 it('rejects calls that are not a plain object of functions', async () => {
-  const { raft } = await new SimulatedCluster().start('a', { serves: 'nothing' });
+  const { raft } = await new ScriptedCluster().start('a', { serves: 'nothing' });
   for (const [calls, problem] of [
     [{ beat: 1 }, 'calls.beat must be a function'],
     [{ *beat() {} }, 'calls.beat must be a plain or async function'],

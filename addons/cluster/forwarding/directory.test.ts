@@ -1,15 +1,12 @@
 import { expect, it, vi } from 'vitest';
-import {
-  type RunningServer,
-  SimulatedCluster,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { ServerSuffrage } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { AdminServer } from '../../admin/requests/admin-server.ts';
 import { serveCluster } from '../index.ts';
 import { META } from '../requests.ts';
 
-async function serve(sim: SimulatedCluster, server: RunningServer, version = 1) {
+async function serve(sim: ScriptedCluster, server: RunningServer, version = 1) {
   const meta = { http: `${server.id}:80`, version };
   const { result: cluster } = await sim.begin(server, () => serveCluster(server.raft, { meta }));
   const leader = (timeout?: number) => sim.call(server, () => cluster.leader(timeout));
@@ -21,7 +18,7 @@ async function serve(sim: SimulatedCluster, server: RunningServer, version = 1) 
 
 /** Three voters that have not called `serveCluster`. */
 async function three() {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a', { serves: 'nothing' });
   const add = async (id: string) => {
     const server = await sim.start(id, { serves: 'nothing' });
@@ -63,7 +60,7 @@ it("asks for the leader's meta once per term, and gives each caller a copy", asy
 });
 
 it('reports the new meta of a leader that restarts and leads again', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a, b] = [await sim.found('a', { serves: 'nothing' }), await sim.start('b')];
   await serve(sim, a);
   await sim.call(b, () => b.cluster.join([a.address], { nonvoter: true }));
@@ -96,7 +93,7 @@ it('has no meta for a server that only speaks Raft, until it calls serveCluster'
 });
 
 it('has no meta for a server that does not know the request, but forwards to it', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { b } = await sim.three();
   using _ = watchRequests(new RaftError('ERR_UNKNOWN_REQUEST', 'unknown request kind 79'));
   expect(await sim.call(b, () => b.cluster.leader())).toMatchObject({ id: 'a', meta: null });
@@ -127,7 +124,7 @@ it('lists dead and frozen members without meta, within the timeout and without a
 });
 
 it("does not take another cluster's server for a member", async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, c } = await sim.three();
   const other = await sim.found('other', { id: 'c' });
   sim.world.network.redirect(a.address, c.address, other.address);
@@ -136,7 +133,7 @@ it("does not take another cluster's server for a member", async () => {
 });
 
 it('shares its requests among calls that overlap', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a } = await sim.three();
   using requests = watchRequests();
   await sim.call(a, () => Promise.all(Array.from({ length: 50 }, () => a.cluster.members())));
@@ -157,7 +154,7 @@ it('reuses its connections, and rarely dials a server that only speaks Raft', as
 it.each(['leader', 'members', 'readIndex'] as const)(
   'does not poll for each %s() that waits',
   async (method) => {
-    const sim = new SimulatedCluster();
+    const sim = new ScriptedCluster();
     const [a, b] = [await sim.found('a'), await sim.start('b')];
     const wait = () => Promise.all(Array.from({ length: 200 }, () => b.cluster[method](0)));
     const { result } = await sim.begin(b, wait);
@@ -171,13 +168,13 @@ it.each(['leader', 'members', 'readIndex'] as const)(
 );
 
 it('never returns an empty list before it has joined', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const lone = await sim.start('lone');
   await expect(sim.call(lone, () => lone.cluster.members(100))).rejects.toThrow('not a member');
 });
 
 it('rejects meta that is not a small plain object, before it serves anything', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { raft } = await sim.start('a', { serves: 'nothing' });
   for (const [options, problem] of [
     [{ meta: { url: new URL('http://a') } }, 'meta must be plain data: url: '],

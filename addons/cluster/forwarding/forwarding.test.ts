@@ -1,9 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { INVALID_COMMAND } from '../../../dev/sim/cluster/list-fsm.ts';
-import {
-  type RunningServer,
-  SimulatedCluster,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import type { ApplyFuture } from '../../../index.ts';
 import { concatBytes, utf8 } from '../../../internal/bytes.ts';
 import { SimStreamLayer } from '../../../testing/sim/network/sim-stream-layer.ts';
@@ -35,11 +32,11 @@ function burst(server: RunningServer, count: number, timeout?: number, sizeBytes
 }
 
 /** Opens the connection to the leader. */
-const connect = (sim: SimulatedCluster, server: RunningServer) =>
+const connect = (sim: ScriptedCluster, server: RunningServer) =>
   sim.call(server, () => server.cluster.readIndex());
 
 it('writes and reads on every server', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   for (const server of [a, b, c]) {
     const bytes = utf8(server.id);
@@ -81,7 +78,7 @@ it('returns the same responses on the leader and on a follower', async () => {
   ];
   const unsent = [new Map(), 'x'.repeat(3 * MIB), () => {}];
   const responses = [...sent, error, ...unsent];
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three({ respond: (command) => responses[Number(command)] });
   const on = (server: RunningServer) => async () => {
     const futures = burst(server, responses.length);
@@ -100,7 +97,7 @@ it('returns the same responses on the leader and on a follower', async () => {
 });
 
 it('delivers a batch whose responses exceed one frame', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { b } = await sim.three({ respond: (command) => command.padEnd(0.9 * MIB) });
   const responses = await sim.call(b, () => Promise.all(burst(b, 5)));
   expect(responses.map((text) => `${String(text)[0]} ${String(text).length}`)).toEqual(
@@ -109,7 +106,7 @@ it('delivers a batch whose responses exceed one frame', async () => {
 });
 
 it("rejects a bad command without harming its neighbors, by the leader's limit", async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a', { config: { maxCommandSize: 1000 } });
   for (const server of [a, await sim.joined('b', a)]) {
     const commands = ['first', 'x'.repeat(2 * MIB), INVALID_COMMAND, 'last'];
@@ -127,7 +124,7 @@ it("rejects a bad command without harming its neighbors, by the leader's limit",
 });
 
 it("does not let one caller's timeout leave the other writes in doubt", async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a');
   const b = await sim.start('b');
   await sim.call(b, () => b.cluster.join([a.address], { nonvoter: true }));
@@ -143,7 +140,7 @@ it("does not let one caller's timeout leave the other writes in doubt", async ()
 
 it('waits for a slow command as long as its caller does', async () => {
   const slow = Promise.withResolvers<string>();
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three({ respond: () => slow.promise });
   const { result } = await sim.begin(b, () => b.apply('x', 0));
   await sim.run(15_000);
@@ -152,7 +149,7 @@ it('waits for a slow command as long as its caller does', async () => {
 });
 
 it.each(['admin', 'nothing'] as const)('fails at once if the leader serves %s', async (serves) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a, b] = [await sim.found('a', { serves }), await sim.start('b')];
   await sim.call(a, () => a.raft.addVoter('b', b.address));
   const startMs = sim.world.scheduler.nowMs;
@@ -171,14 +168,14 @@ it.each(['admin', 'nothing'] as const)('fails at once if the leader serves %s', 
 });
 
 it('does not take a leader that shuts down for a Go server', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   await sim.begin(a, () => a.raft.shutdown({ transferLeadership: false }));
   expect(await sim.call(b, () => b.apply('x'))).toBe(1);
 });
 
 it('never resends a command whose response was lost', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   const { result } = await sim.begin(b, () => results([b.apply('x')]));
   await sim.until(() => a.raft.lastIndex() > a.raft.commitIndex());
@@ -193,7 +190,7 @@ it('never resends a command whose response was lost', async () => {
 });
 
 it('never sends a command that it has reported as not applied', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const abortAfter = (delayMs: number | null) => () => {
     const caller = new AbortController();
@@ -213,7 +210,7 @@ it('never sends a command that it has reported as not applied', async () => {
 });
 
 it('retries what was not applied, through a transfer and a crash', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   await connect(sim, c);
   await sim.begin(a, () => a.raft.leadershipTransferToServer('b', b.address));
@@ -229,7 +226,7 @@ it('retries what was not applied, through a transfer and a crash', async () => {
 });
 
 it("applies nothing at the server that has taken the leader's address", async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const other = await sim.found('other', { id: 'a' });
   sim.world.network.redirect(b.address, a.address, other.address);
@@ -240,7 +237,7 @@ it("applies nothing at the server that has taken the leader's address", async ()
 });
 
 it('abandons a frozen leader for reads and new writes, but not for those it has', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   await connect(sim, b);
   await connect(sim, c);
@@ -260,7 +257,7 @@ it('abandons a frozen leader for reads and new writes, but not for those it has'
 });
 
 it('bounds the waiting commands by size and by number', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const lone = await sim.start('lone');
   const causes = (count: number, sizeBytes: number) => async () => {
     const command = new Uint8Array(sizeBytes);
@@ -274,7 +271,7 @@ it('bounds the waiting commands by size and by number', async () => {
 });
 
 it('shares a request among the reads of a turn, and bounds the requests and the reads', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const asked = vi.spyOn(a.raft, 'readIndex');
   await sim.call(b, () => Promise.all(Array.from({ length: 100 }, () => b.cluster.readIndex())));
@@ -294,7 +291,7 @@ it('shares a request among the reads of a turn, and bounds the requests and the 
 });
 
 it.each([1, 2, 3, 4])('leaves no write in doubt when servers shut down (seed %i)', async (seed) => {
-  const sim = new SimulatedCluster(seed);
+  const sim = new ScriptedCluster(seed);
   const { a, b, c } = await sim.three();
   const servers = [a, b, c, await sim.joined('d', a), await sim.joined('e', a)];
   // The successor has the last entries before a majority does.
@@ -326,7 +323,7 @@ it.each([1, 2, 3, 4])('leaves no write in doubt when servers shut down (seed %i)
 });
 
 it('finishes its commands before it hands over the leadership', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   await connect(sim, b);
   // The successor has the entry before a majority does.
@@ -338,7 +335,7 @@ it('finishes its commands before it hands over the leadership', async () => {
 });
 
 it('fails every call once the node has stopped', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const lone = await sim.start('lone');
   const calls = () =>
     Promise.all([lone.apply('x', 0).error(), lone.cluster.readIndex(0).error()]).then(
@@ -351,7 +348,7 @@ it('fails every call once the node has stopped', async () => {
 });
 
 it("starts a follower's requests together, but admin requests one per turn", async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a, b] = [await sim.found('a'), await sim.start('b')];
   const { network, scheduler, randomFor } = sim.world;
   const body = encodeBody({

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { SimulatedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 
 it("writes nothing to the cluster that is calling its address's previous owner", async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, c } = await sim.three({ config: { trailingLogs: 1 } });
   c.host.crash('kill');
   await sim.run(3000);

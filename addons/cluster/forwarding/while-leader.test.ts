@@ -1,8 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import {
-  type RunningServer,
-  SimulatedCluster,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState, silentLogger } from '../../../index.ts';
 import { STATUS } from '../../admin/requests/status.ts';
 
@@ -11,7 +8,7 @@ function aborted(signal: AbortSignal): Promise<void> {
 }
 
 /** Starts a job that records the signal of each run. */
-async function startJob(sim: SimulatedCluster, server: RunningServer, work = aborted) {
+async function startJob(sim: ScriptedCluster, server: RunningServer, work = aborted) {
   const runs: AbortSignal[] = [];
   const job = (signal: AbortSignal) => {
     runs.push(signal);
@@ -21,12 +18,12 @@ async function startJob(sim: SimulatedCluster, server: RunningServer, work = abo
   return { result, runs, states: () => runs.map((one) => one.reason?.code ?? 'running') };
 }
 
-async function transfer(sim: SimulatedCluster, from: RunningServer, to: RunningServer) {
+async function transfer(sim: ScriptedCluster, from: RunningServer, to: RunningServer) {
   await sim.call(from, () => from.raft.leadershipTransferToServer(to.id, to.address));
   await sim.run(100);
 }
 
-function backUp(sim: SimulatedCluster, server: RunningServer) {
+function backUp(sim: ScriptedCluster, server: RunningServer) {
   return sim.call(server, async () => {
     const taken = server.raft.snapshot();
     await taken;
@@ -35,7 +32,7 @@ function backUp(sim: SimulatedCluster, server: RunningServer) {
 }
 
 it('runs every job in each term that its server leads, until the node shuts down', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const throwing = (signal: AbortSignal) => aborted(signal).then(() => signal.throwIfAborted());
   const jobs = [await startJob(sim, a), await startJob(sim, a, throwing), await startJob(sim, b)];
@@ -56,7 +53,7 @@ it('runs every job in each term that its server leads, until the node shuts down
 });
 
 it('starts again from the state that a restore has left', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a } = await sim.three();
   await sim.call(a, () => a.apply('kept'));
   const backup = await backUp(sim, a);
@@ -76,7 +73,7 @@ it('starts again from the state that a restore has left', async () => {
 });
 
 it('starts only once the FSM has applied the entries of earlier terms', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const slow = Promise.withResolvers<void>();
   const a = await sim.found('a');
   const b = await sim.joined('b', a, { respond: () => slow.promise });
@@ -89,7 +86,7 @@ it('starts only once the FSM has applied the entries of earlier terms', async ()
 });
 
 it('starts after a transfer that fails, although that rejects its barrier', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, c } = await sim.three();
   c.process.pause();
   await sim.begin(a, () => a.raft.leadershipTransferToServer('c', c.address));
@@ -101,7 +98,7 @@ it('starts after a transfer that fails, although that rejects its barrier', asyn
 });
 
 it('waits for a job that ignores its signal, and says so', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const warn = vi.fn();
   const a = await sim.found('a', { logger: { ...silentLogger, warn, child: undefined } as never });
   const b = await sim.joined('b', a);
@@ -118,7 +115,7 @@ it('waits for a job that ignores its signal, and says so', async () => {
 });
 
 it('aborts the job of a leader that is partitioned', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   const { runs } = await startJob(sim, a);
   await sim.run(100);
@@ -128,7 +125,7 @@ it('aborts the job of a leader that is partitioned', async () => {
 });
 
 it('runs again if a call of the job timed out while its leader was frozen', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   const { runs } = await startJob(sim, a, async (signal) => {
     for (;;) await a.apply('x', { signal, timeout: 300 });
@@ -143,7 +140,7 @@ it('runs again if a call of the job timed out while its leader was frozen', asyn
 });
 
 it('runs again if a transfer made a call of the job fail', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const { runs } = await startJob(sim, a, async () => {
     for (;;) await a.raft.apply(new Uint8Array(1));
@@ -155,7 +152,7 @@ it('runs again if a transfer made a call of the job fail', async () => {
 });
 
 it('resolves with what a job returns, and aborts what it left running', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a');
   const signal = await sim.call(a, () => a.cluster.whileLeader((given) => given));
   expect(signal?.aborted).toBe(true);
@@ -164,7 +161,7 @@ it('resolves with what a job returns, and aborts what it left running', async ()
 });
 
 it('runs again if a transfer that failed made a call of the job fail', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   const { runs } = await startJob(sim, a, async () => {
     for (;;) await a.raft.apply(new Uint8Array(1));
@@ -177,7 +174,7 @@ it('runs again if a transfer that failed made a call of the job fail', async () 
 });
 
 it('restarts a job that throws after a growing delay, and reports it until it recovers', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const error = vi.fn();
   const a = await sim.found('a', { logger: { ...silentLogger, error, child: undefined } as never });
   const startsMs: number[] = [];
@@ -196,7 +193,7 @@ it('restarts a job that throws after a growing delay, and reports it until it re
 });
 
 it('forgets the failures of a job when the leadership ends', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const { runs } = await startJob(sim, a, () => Promise.reject(new Error('a bug')));
   await sim.until(() => runs.length === 8);
@@ -207,7 +204,7 @@ it('forgets the failures of a job when the leadership ends', async () => {
 });
 
 it('keeps what a job decides during a restore out of the restored state', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a } = await sim.three();
   await sim.call(a, () => a.apply('kept'));
   const { meta, reader } = await backUp(sim, a);
@@ -230,7 +227,7 @@ it('keeps what a job decides during a restore out of the restored state', async 
 });
 
 it('starts again after a restore that is refused', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a } = await sim.three();
   await sim.call(a, () => a.apply('x'));
   const { meta, reader } = await backUp(sim, a);
@@ -243,7 +240,7 @@ it('starts again after a restore that is refused', async () => {
 });
 
 it('lets a job restore a backup with its own signal', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a');
   await sim.call(a, () => a.apply('kept'));
   const { meta, reader } = await backUp(sim, a);
@@ -256,7 +253,7 @@ it('lets a job restore a backup with its own signal', async () => {
 });
 
 it('counts it as a failure if the restore of a job is refused', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a');
   await sim.call(a, () => a.apply('x'));
   const { meta } = await backUp(sim, a);
@@ -268,7 +265,7 @@ it('counts it as a failure if the restore of a job is refused', async () => {
 });
 
 it('logs a restore only once it has replaced the state, and no failure of a job', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const log = vi.fn();
   const logger = { ...silentLogger, warn: log, error: log, child: undefined } as never;
   const a = await sim.found('a', { logger });

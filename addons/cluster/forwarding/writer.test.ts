@@ -1,10 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { SEED } from '../../../dev/fixtures/tier.ts';
-import {
-  type RunningServer,
-  SimulatedCluster,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { RequestClient } from '../../admin/protocol/request-client.ts';
@@ -47,7 +44,7 @@ const data = fc.anything({
 });
 
 it('gives a caller the same result on the leader and on a follower', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const responses = await fc.sample(fc.oneof(text, error, data), { seed: SEED, numRuns: 300 });
   const thrown = await fc.sample(fc.oneof(error, text), { seed: SEED, numRuns: 100 });
   const { a, b } = await sim.three({ respond: (command) => responses[Number(command)] });
@@ -74,7 +71,7 @@ it('gives a caller the same result on the leader and on a follower', async () =>
 });
 
 it('tells a follower the code with which the FSM rejected its command', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   a.fsm.checkCommand = () => {
     throw Object.assign(new RangeError('too long'), { code: 'E_NAME' });
@@ -84,7 +81,7 @@ it('tells a follower the code with which the FSM rejected its command', async ()
 });
 
 it('captures one stack for all the writes that a signal aborts, but shares no error', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const lone = await sim.start('lone');
   const [first, second] = await sim.call(lone, async () => {
     const caller = new AbortController();
@@ -98,7 +95,7 @@ it('captures one stack for all the writes that a signal aborts, but shares no er
 });
 
 it('refuses an oversized command without waiting for a leader', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const lone = await sim.start('lone', { config: { maxCommandSize: 1000 } });
   const codeOf = async (sizeBytes: number) =>
     (await sim.call(lone, () => lone.apply('x'.repeat(sizeBytes), 100).error()))?.code;
@@ -109,7 +106,7 @@ it('refuses an oversized command without waiting for a leader', async () => {
 });
 
 it('opens the window only as far as it is in use', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { b } = await sim.three();
   using sent = vi.spyOn(ResponseWindow.prototype, 'sent');
   const burst = async (count: number) => {
@@ -123,7 +120,7 @@ it('opens the window only as far as it is in use', async () => {
 });
 
 it('narrows the window after large responses, even if small ones follow in their batch', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { b } = await sim.three({ respond: (_, n) => (n <= 16 ? new Uint8Array(1_000_000) : n) });
   using sent = vi.spyOn(ResponseWindow.prototype, 'sent');
   await sim.call(b, () => Promise.all(Array.from({ length: 150 }, () => b.apply('x'))));
@@ -136,7 +133,7 @@ it('drops only a large response when the leader has no room left', () => {
 });
 
 it('does not take a leader for a Go server because connections are lost', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const { call } = RequestClient.prototype;
   let losses = 0;

@@ -1,15 +1,12 @@
 import { expect, it, vi } from 'vitest';
-import {
-  type RunningServer,
-  SimulatedCluster,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { IDENTITY, type StableStore, writeRecord } from '../../../raft/ports/stable.ts';
 
 const addressOf = ({ raft }: RunningServer, id: string) =>
   raft.status().members.find((member) => member.id === id)?.address;
 
 it('recognizes a copy of the leader, even if the leader cannot dial itself', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const copy = await sim.copy(a, 'copy');
   await sim.call(a, () => a.apply('newer'));
@@ -21,7 +18,7 @@ it('recognizes a copy of the leader, even if the leader cannot dial itself', asy
 });
 
 it("looks for a copy's original where an address provider says it is", async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, c } = await sim.three();
   const copy = await sim.copy(c, 'copy');
   const original = await sim.restart(c, 'sim:provided');
@@ -37,7 +34,7 @@ it("looks for a copy's original where an address provider says it is", async () 
 });
 
 it('does not take a member for gone because a shutdown cut its check short', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, c } = await sim.three({ respond: () => new Promise(() => {}) });
   const copy = await sim.copy(c, 'copy');
   c.process.pause();
@@ -51,7 +48,7 @@ it('does not take a member for gone because a shutdown cut its check short', asy
 });
 
 it('confirms a non-voter that was added while it was down only if its data passes', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a');
   // It has no cluster ID, because it never had a leader.
   const old = await sim.start('old');
@@ -67,7 +64,7 @@ it('confirms a non-voter that was added while it was down only if its data passe
 });
 
 it('confirms an emptied voter only while the intact voters are a majority', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c, seeds } = await sim.three();
   await sim.call(a, () => a.apply('kept'));
   b.host.crash('kill');
@@ -82,7 +79,7 @@ it('confirms an emptied voter only while the intact voters are a majority', asyn
 });
 
 it('confirms an emptied voter soon after a short catch-up', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { c, seeds } = await sim.three();
   c.host.wipe('kill');
   const emptied = await sim.restart(c);
@@ -93,7 +90,7 @@ it('confirms an emptied voter soon after a short catch-up', async () => {
 it.each([false, true])(
   'lets a rollout that waits for join replace every disk (nonvoter: %s)',
   async (nonvoter) => {
-    const sim = new SimulatedCluster();
+    const sim = new ScriptedCluster();
     const { a, b, c, seeds } = await sim.three({ config: { maxAppendEntries: 1 } });
     await sim.call(a, () => Promise.all(Array.from({ length: 200 }, () => a.apply('x'))));
     for (const old of [c, b, a]) {
@@ -108,7 +105,7 @@ it.each([false, true])(
 
 /** Starts a join that never gets past storing its first `count` entries. */
 async function interruptedJoin(count: number, hasID: boolean) {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const config = { snapshotThreshold: 1000 };
   const a = await sim.found('a', { config });
   const b = await sim.start('b', { config });

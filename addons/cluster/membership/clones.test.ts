@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { recordingLogger } from '../../../dev/fixtures/core.ts';
 import {
   type RunningServer,
+  ScriptedCluster,
   type ServerOptions,
-  SimulatedCluster,
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState } from '../../../index.ts';
 import { STATUS } from '../../admin/requests/status.ts';
@@ -17,7 +17,7 @@ const isLeader = ({ raft }: RunningServer) => raft.state() === RaftState.Leader;
 
 /** Forms a cluster of these voters and the non-voter z, which has one write. */
 async function setUp(voterIDs = 'abc', options: ServerOptions = WHOLE_LOGS) {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a', options);
   const voters = [a];
   for (const id of voterIDs.slice(1)) voters.push(await sim.joined(id, a, options));
@@ -250,7 +250,7 @@ it('lets a voter rejoin from an address that only an earlier entry lists', async
 });
 
 it('reports no lost entries when a follower compares logs with its leader again', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { log: logger, lines } = recordingLogger();
   const options = { config: { ...WHOLE_LOGS.config, maxAppendEntries: 4 } };
   const a = await sim.found('a', options);

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { SimulatedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import type { LogStore, StableStore } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 
 const REFUSED = { code: 'ERR_CANT_BOOTSTRAP' };
 
 it('waits until every seed confirms that it is empty', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a] = [await sim.start('a'), await sim.start('b')];
   const seeds = ['sim:a', 'sim:b', 'sim:c'];
   const init = (timeout: number) => a.cluster.init(seeds, timeout);
@@ -24,7 +24,7 @@ it.each([
   ['a blank variable', ''.split(',')],
   ['a function that finds nothing', async () => []],
 ])('fails at once without seeds: %s', async (_, seeds) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.start('a');
   await expect(sim.call(a, () => a.cluster.init(seeds, 0))).rejects.toMatchObject({
     code: 'ERR_INVALID_ARGUMENT',
@@ -35,7 +35,7 @@ it.each([
 });
 
 it('refuses at once if a seed has data, even while another is down', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a, b] = [await sim.found('a'), await sim.start('b')];
   const init = () => b.cluster.init(['sim:down', a.address], 0);
   await expect(sim.call(b, init)).rejects.toMatchObject(REFUSED);
@@ -43,13 +43,13 @@ it('refuses at once if a seed has data, even while another is down', async () =>
 });
 
 it('does not take the word of a server that cannot answer', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a, go] = [await sim.start('a'), await sim.start('go', { serves: 'nothing' })];
   await expect(sim.call(a, () => a.cluster.init([go.address]))).rejects.toThrow('is a Go server');
 });
 
 it.each([1, 2, 3, 4, 5])('creates one cluster if all call it at once (seed %i)', async (seed) => {
-  const sim = new SimulatedCluster(seed);
+  const sim = new ScriptedCluster(seed);
   const servers = [await sim.start('a'), await sim.start('b'), await sim.start('c')];
   const seeds = servers.map(({ address }) => address);
   const codes: unknown[] = [];
@@ -65,7 +65,7 @@ it.each([
   [1, 'an interrupted init', undefined],
   [2, 'a leader', REFUSED.code],
 ])('judges a seed without entries by its term, %i, from %s', async (term, _, code) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [a, b] = [await sim.start('a'), await sim.start('b')];
   const store = b.raft.access.dependencies.logs as LogStore & StableStore;
   await sim.call(b, async () => store.setUint64(utf8('CurrentTerm'), term));

@@ -1,14 +1,11 @@
 import { expect, it, vi } from 'vitest';
 import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger.ts';
-import {
-  type RunningServer,
-  SimulatedCluster,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState } from '../../../index.ts';
 import type { JoinOptions, Seeds } from '../index.ts';
 
 function setUp() {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const join = (server: RunningServer, seeds: Seeds, options?: JoinOptions) =>
     sim.call(server, () => server.cluster.join(seeds, options));
   /** Starts an empty server in the place of another. */

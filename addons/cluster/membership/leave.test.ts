@@ -1,28 +1,25 @@
 import { expect, it } from 'vitest';
-import {
-  type RunningServer,
-  SimulatedCluster,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { RaftState } from '../../../index.ts';
 
-const leave = (sim: SimulatedCluster, server: RunningServer, timeout?: number) =>
+const leave = (sim: ScriptedCluster, server: RunningServer, timeout?: number) =>
   sim.call(server, () => server.cluster.leave(timeout));
 
 /** Makes a slow server receive the log a few entries at a time. */
 const ONE_BY_ONE = { maxAppendEntries: 1, trailingLogs: 1000 };
 
-const writeMany = (sim: SimulatedCluster, server: RunningServer, length: number) =>
+const writeMany = (sim: ScriptedCluster, server: RunningServer, length: number) =>
   sim.call(server, () => Promise.all(Array.from({ length }, () => server.apply('x'))));
 
 async function five(seed?: number) {
-  const sim = new SimulatedCluster(seed);
+  const sim = new ScriptedCluster(seed);
   const { a, b, c } = await sim.three();
   const [d, e] = [await sim.joined('d', a), await sim.joined('e', a)];
   await sim.run(100);
   return { sim, a, b, c, d, e };
 }
 
-async function expectRemoved(sim: SimulatedCluster, server: RunningServer): Promise<void> {
+async function expectRemoved(sim: ScriptedCluster, server: RunningServer): Promise<void> {
   const { cluster } = server;
   const calls = () => [server.apply('x'), cluster.readIndex(), cluster.leader(), cluster.members()];
   const startMs = sim.world.scheduler.nowMs;
@@ -39,7 +36,7 @@ async function expectRemoved(sim: SimulatedCluster, server: RunningServer): Prom
 }
 
 it.each(['a', 'b'] as const)('removes %s, which keeps running and fails its calls', async (id) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { c, ...servers } = await sim.three();
   const server = servers[id];
   await sim.call(server, () => server.cluster.readIndex());
@@ -51,7 +48,7 @@ it.each(['a', 'b'] as const)('removes %s, which keeps running and fails its call
 });
 
 it('removes a non-voter, and one of two voters, but not the last', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a');
   const [b, c] = [await sim.joined('b', a), await sim.start('c')];
   await sim.call(c, () => c.cluster.join([a.address], { nonvoter: true }));
@@ -62,7 +59,7 @@ it('removes a non-voter, and one of two voters, but not the last', async () => {
 });
 
 it.each(['a', 'b'] as const)('refuses to cost the quorum by removing %s', async (id) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { c, ...servers } = await sim.three();
   c.host.crash('kill');
   await expect(leave(sim, servers[id])).rejects.toMatchObject({ code: 'ERR_NO_QUORUM' });
@@ -71,7 +68,7 @@ it.each(['a', 'b'] as const)('refuses to cost the quorum by removing %s', async 
 });
 
 it('keeps the leadership if a voter that the others need has long been down', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, c } = await sim.three();
   c.host.crash('kill');
   await sim.run(1000);
@@ -109,7 +106,7 @@ it.each([1, 2, 3, 4])(
 );
 
 it('keeps one voter if all leave at once', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   const calls = [];
   for (const server of [a, b, c]) {
@@ -133,7 +130,7 @@ it('confirms its removal if the response, the entry and the leader are lost', as
 });
 
 it.each(['join', 'init'] as const)('confirms its removal at the seeds of %s', async (how) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const [n, old, stale] = [await sim.start('n'), await sim.start('a'), await sim.start('stale')];
   let seeds = [n.address, old.address];
   const [founder, joiner] = how === 'init' ? [n, old] : [old, n];
@@ -165,7 +162,7 @@ it.each([
   ['hang', () => new Promise<string[]>(() => {})],
   ['fail', () => Object(undefined)],
 ])('leaves during an election although its seeds %s', async (_, broken) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   const d = await sim.start('d');
   let seeds = () => Object([a.address]);
@@ -181,7 +178,7 @@ it.each([
 });
 
 it('does not resolve while its removal is not committed', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three();
   const { result } = await sim.begin(b, () => b.cluster.leave(20_000));
   await sim.until(() => !a.members.includes('b'));
@@ -193,7 +190,7 @@ it('does not resolve while its removal is not committed', async () => {
 });
 
 it('learns of its removal again after a restart', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { b, seeds } = await sim.three();
   await leave(sim, b);
   const joining = await sim.restart(b);
@@ -205,7 +202,7 @@ it('learns of its removal again after a restart', async () => {
 });
 
 it('fails the calls of a server that an operator removed, until it is added again', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   await sim.call(b, () => b.cluster.readIndex());
   await sim.call(a, () => a.raft.removeServer('b'));
@@ -221,7 +218,7 @@ it('fails the calls of a server that an operator removed, until it is added agai
 });
 
 it('fails a read whose entries will never arrive', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   await sim.call(b, () => b.cluster.readIndex());
   const index = a.raft.lastIndex() + 100;
@@ -233,7 +230,7 @@ it('fails a read whose entries will never arrive', async () => {
 });
 
 it('does not fail the calls of a reset server that replays its own removal', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three({ config: ONE_BY_ONE });
   await leave(sim, b);
   b.host.crash('kill');
@@ -248,7 +245,7 @@ it('does not fail the calls of a reset server that replays its own removal', asy
 });
 
 it('does not take a reset server for removed if it loses the leader during its replay', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b, c } = await sim.three({ config: ONE_BY_ONE });
   const stale = await sim.joined('stale', a);
   await leave(sim, b);
@@ -270,7 +267,7 @@ it('does not take a reset server for removed if it loses the leader during its r
 });
 
 it('remembers that it has left when it receives an earlier configuration', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three({ config: ONE_BY_ONE });
   await sim.joined('d', a);
   b.host.disk.speed = { minSyncMs: 50, maxSyncMs: 50 };
@@ -285,14 +282,14 @@ it('remembers that it has left when it receives an earlier configuration', async
 });
 
 it('never lets a copy remove the original', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b } = await sim.three();
   await expect(leave(sim, await sim.copy(b, 'copy'), 3000)).rejects.toThrow('did not leave');
   expect(a.members).toEqual(['a', 'b', 'c']);
 });
 
 it('hands over to a server with an admin API, and cannot leave under a Go leader', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a');
   const go = await sim.start('go', { serves: 'nothing' });
   const [old, d] = [await sim.start('old', { serves: 'admin' }), await sim.start('d')];
@@ -306,7 +303,7 @@ it('hands over to a server with an admin API, and cannot leave under a Go leader
 });
 
 it('has left if it shut down because it was removed as the leader', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a } = await sim.three();
   await sim.call(a, () => a.raft.removeServer('a'));
   await sim.until(() => a.hasStopped);
@@ -314,7 +311,7 @@ it('has left if it shut down because it was removed as the leader', async () => 
 });
 
 it('does not hand the leadership to a server that is also leaving', async () => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const config = { heartbeatTimeout: 4000, electionTimeout: 4000, leaderLeaseTimeout: 4000 };
   const { a, b, c } = await sim.three({ config });
   await sim.joined('d', a, { config });
@@ -335,7 +332,7 @@ it('does not hand the leadership to a server that is also leaving', async () => 
 
 /** Removes c, and adds it again as a non-voter that is slow to store that. */
 async function addedAgain(how: 'left' | 'removed') {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, c } = await sim.three({ config: ONE_BY_ONE });
   await (how === 'left' ? leave(sim, c) : sim.call(a, () => a.raft.removeServer('c')));
   await sim.run(1000);

@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import {
   type RunningServer,
+  ScriptedCluster,
   type ServerOptions,
-  SimulatedCluster,
 } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { defaultConfig, RaftState } from '../../../index.ts';
 import { NAME_GONE } from '../../admin/requests/gone.ts';
@@ -16,7 +16,7 @@ const listedOn = ({ raft }: RunningServer) => raft.status().members.map(({ addre
 
 /** Forms a cluster that has one write. */
 async function setUp(ids = 'abc', options?: ServerOptions) {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const a = await sim.found('a', options);
   const servers = [a];
   for (const id of ids.slice(1)) servers.push(await sim.joined(id, a, options));

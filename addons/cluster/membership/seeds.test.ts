@@ -1,8 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import {
-  type RunningServer,
-  SimulatedCluster,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { MAX_ADDRESSES } from './seeds.ts';
 
@@ -35,7 +32,7 @@ describe('join', () => {
     ['another seed while a lookup hangs', { [NAME]: 'hangs' }, [NAME, A]],
     ['the last address of a huge answer', { [NAME]: [...unused(2 * MAX_ADDRESSES), A] }, [NAME]],
   ])('finds the cluster through %s', async (_, names, seeds) => {
-    const sim = new SimulatedCluster();
+    const sim = new ScriptedCluster();
     const [a, b] = [await sim.found('a'), await sim.start('b')];
     sim.world.network.redirect(B, NAME, B);
     publish(b, names);
@@ -44,7 +41,7 @@ describe('join', () => {
   });
 
   it('logs a seeds function that hangs, and calls it again', async () => {
-    const sim = new SimulatedCluster();
+    const sim = new ScriptedCluster();
     const warn = vi.fn();
     await sim.found('a');
     const b = await sim.start('b', { logger: { ...silentLogger, warn } });
@@ -55,7 +52,7 @@ describe('join', () => {
   });
 
   it.each([5100, 12_000])('uses a seeds function that always takes %i ms', async (delayMs) => {
-    const sim = new SimulatedCluster();
+    const sim = new ScriptedCluster();
     const [a, b] = [await sim.found('a'), await sim.start('b')];
     const seeds = () => {
       const answer = Promise.withResolvers<string[]>();
@@ -153,7 +150,7 @@ const SITUATIONS: Record<string, Situation> = {
 describe('init', () => {
   it.each(Object.entries(SITUATIONS))('%s', async (_, situation) => {
     const { names = {}, routes, advertised = {}, hasData, error } = situation;
-    const sim = new SimulatedCluster();
+    const sim = new ScriptedCluster();
     const a = await sim.start('a', { advertise: advertised.a ?? A });
     await (hasData ? sim.found('b') : sim.start('b', { advertise: advertised.b ?? B }));
     for (const [to, actual] of Object.entries(routes)) sim.world.network.redirect(A, to, actual);
@@ -165,7 +162,7 @@ describe('init', () => {
   });
 
   it('calls a seeds function again that hangs', async () => {
-    const sim = new SimulatedCluster();
+    const sim = new ScriptedCluster();
     const a = await sim.start('a');
     const seeds = vi.fn(async () => [A]).mockReturnValueOnce(new Promise(() => {}));
     await sim.call(a, () => a.cluster.init(seeds));

@@ -1,5 +1,5 @@
 import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
-import type { RunningServer, ServerOptions, SimulatedCluster } from './simulated-cluster.ts';
+import type { RunningServer, ScriptedCluster, ServerOptions } from './simulated-cluster.ts';
 
 /** The snapshot from which a migrated server starts. */
 export interface Import extends Pick<ServerOptions, 'serves'> {
@@ -13,7 +13,7 @@ export interface Import extends Pick<ServerOptions, 'serves'> {
 
 /** Starts a server from a snapshot. While a member is absent, its cluster gets no ID. */
 export function startImported(
-  sim: SimulatedCluster,
+  sim: ScriptedCluster,
   id: string,
   { members, clusterID = '', site = '', serves = 'cluster' }: Import,
 ): Promise<RunningServer> {

@@ -17,7 +17,7 @@ const STATUS_TIMEOUT_MS = 1000;
 const PATIENCE_MS = 10_000;
 
 /** Does what `status` and the manual advise, and nothing else. */
-export class Operator {
+export class ClusterOperator {
   /** Once false, the cluster has to manage alone. */
   isOnCall = true;
   readonly #machines: Machines;

@@ -3,7 +3,7 @@ import { CallHistory } from './call-history.ts';
 import { GoneVoters } from './gone-voters.ts';
 import { plainMajority } from './plain-majority.ts';
 import { runCluster } from './run.ts';
-import { SimulatedCluster } from './simulated-cluster.ts';
+import { ScriptedCluster } from './simulated-cluster.ts';
 
 it('violates no invariant under random faults', async () => {
   const seen = new Set<string>();
@@ -31,7 +31,7 @@ it.each([
 ] as const)(
   'finds that a node that serves %s waits for a moving voter: %s',
   async (serves, waits) => {
-    const sim = new SimulatedCluster();
+    const sim = new ScriptedCluster();
     const a = await sim.found('a', {
       serves,
       config: { heartbeatTimeout: 5000, electionTimeout: 5000, leaderLeaseTimeout: 5000 },

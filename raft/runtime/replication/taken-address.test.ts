@@ -1,12 +1,12 @@
 import { expect, it, vi } from 'vitest';
-import { SimulatedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
 
 it.each([
   ['dropIncoming', 'sim:c', 1],
   ['closeStreams', 'sim:c', 1],
   ['dropIncoming', 'sim:elsewhere', 0],
 ])('calls %s on a follower at %s %i times when c moves', async (method, address, times) => {
-  const sim = new SimulatedCluster();
+  const sim = new ScriptedCluster();
   const { a, b: oldB, c: oldC } = await sim.three();
   const d = await sim.joined('d', a);
   await sim.joined('e', a);

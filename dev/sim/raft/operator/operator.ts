@@ -29,7 +29,7 @@ const FIRST_BACKUP_NUMBER = -1000;
  * independently. A server that loses its data returns under a new ID or its old one. Former members
  * keep running.
  */
-export class Operator {
+export class RaftOperator {
   readonly #cluster: SupervisedCluster;
   readonly #random: Random;
   readonly #recoveries: Recoveries;

@@ -21,12 +21,12 @@ import {
 import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
 import { asError } from '../../../../raft/errors.ts';
 import { startAdminCommand } from '../admin-command.ts';
-import type { Operator } from '../platform/operator.ts';
+import type { ReplicaOperator } from '../platform/operator.ts';
 import { CALL_TIMEOUT_MS } from '../platform/subcommands.ts';
 
 /** Runs a subcommand in its own process on the operator's machine. */
 function run<T>(
-  operator: Operator,
+  operator: ReplicaOperator,
   command: (call: SendAdminRequest) => Promise<T>,
 ): Promise<T | Error> {
   const { network, service } = operator.site;
@@ -35,7 +35,7 @@ function run<T>(
 }
 
 /** Queries servers directly: all are replicas with an admin API, and no request is relayed. */
-function newStatusClient({ site }: Operator, call: SendAdminRequest): SurveyClient {
+function newStatusClient({ site }: ReplicaOperator, call: SendAdminRequest): SurveyClient {
   const fetchStatus = ({ address }: Recipient): Promise<StatusResponse> =>
     call(address, STATUS, null, HEALTH_PROBE_TIMEOUT_MS).then(
       (status) => ({ kind: 'status', status }),
@@ -72,7 +72,10 @@ export function describeDiagnosis({ health, summary, servers, findings }: Diagno
 }
 
 /** `quorate status`. */
-export async function status(operator: Operator, address: ServerAddress): Promise<Diagnosis> {
+export async function status(
+  operator: ReplicaOperator,
+  address: ServerAddress,
+): Promise<Diagnosis> {
   const examination = await run(operator, (call) =>
     collectHealthInput(newStatusClient(operator, call), address),
   );
@@ -84,7 +87,7 @@ export async function status(operator: Operator, address: ServerAddress): Promis
 
 /** Runs `quorate members remove` against the diagnosed cluster. Returns true on success. */
 export async function removeMember(
-  operator: Operator,
+  operator: ReplicaOperator,
   { clusterID, term, configurationIndex }: Diagnosis,
   leader: ServerAddress,
   id: ServerID,

@@ -3,7 +3,7 @@ import type { ServerID } from '../../../../raft/configuration.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
 import { NOWHERE } from '../platform/dns.ts';
-import type { Operator } from '../platform/operator.ts';
+import type { ReplicaOperator } from '../platform/operator.ts';
 import { type Host, type Manifest, storedClusterID } from '../platform/service.ts';
 import { CALL_TIMEOUT_MS } from '../platform/subcommands.ts';
 
@@ -22,7 +22,7 @@ interface BrokenLink {
 
 /** A service's servers, with faults that persist until the operator fixes them. */
 export class Deployment {
-  readonly operator: Operator;
+  readonly operator: ReplicaOperator;
   readonly ids: readonly ServerID[];
   /** The cluster that holds the writes: the original, or the one created by the latest recovery. */
   clusterID = '';
@@ -31,7 +31,7 @@ export class Deployment {
   readonly #off = new Map<ServerID, Host>();
   #links: BrokenLink[] = [];
 
-  constructor(operator: Operator, ids: readonly ServerID[], manifest: Manifest) {
+  constructor(operator: ReplicaOperator, ids: readonly ServerID[], manifest: Manifest) {
     this.#manifest = manifest;
     this.operator = operator;
     this.ids = ids;

@@ -8,7 +8,7 @@ import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { newWorld, randomStreams, type TracedWorld } from '../../../../testing/sim/world/world.ts';
 import { NetworkWithDNS } from '../platform/dns.ts';
 import { Neighbor } from '../platform/neighbor.ts';
-import { Operator } from '../platform/operator.ts';
+import { ReplicaOperator } from '../platform/operator.ts';
 import { type Host, Service } from '../platform/service.ts';
 import { ServiceMonitor } from '../platform/service-monitor.ts';
 import { CALL_TIMEOUT_MS } from '../platform/subcommands.ts';
@@ -42,7 +42,7 @@ const PARTIAL_VIEW_SHARE = 0.2;
 class DiagnosisRun {
   readonly #world: TracedWorld;
   readonly #random: Random;
-  readonly #operator: Operator;
+  readonly #operator: ReplicaOperator;
   readonly #estate: Deployment;
   readonly #faultNumbers: readonly number[];
   readonly #injected = new Map<string, number>();
@@ -57,7 +57,7 @@ class DiagnosisRun {
     this.#world = { ...plain, network };
     this.#random = random;
     const service = new Service('orders', this.#world, REPLICA_LIMITS);
-    this.#operator = new Operator({
+    this.#operator = new ReplicaOperator({
       service,
       monitor: new ServiceMonitor(service, (rule, text) => plain.checker.violated(rule, text)),
       network,

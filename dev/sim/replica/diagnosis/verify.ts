@@ -2,7 +2,7 @@
  * Verifies a diagnosis by experiment. Each check returns the first discrepancy, or `null`. @module
  */
 import type { Diagnosis } from '../../../../addons/admin/diagnosis/diagnosis-types.ts';
-import type { Operator } from '../platform/operator.ts';
+import type { ReplicaOperator } from '../platform/operator.ts';
 import { type Host, storedClusterID } from '../platform/service.ts';
 import type { Deployment } from './faults.ts';
 
@@ -22,7 +22,7 @@ const namesOf = (hosts: readonly Host[]): string => hosts.map(({ id }) => id).jo
 
 /** Writes through all these replicas concurrently. Returns those that acknowledged. */
 export async function tryWrites(
-  { site }: Operator,
+  { site }: ReplicaOperator,
   hosts: readonly Host[],
   isLarge: boolean,
   timeoutMs = WRITE_MS,

@@ -1,7 +1,7 @@
 /** Disaster recovery procedures, which create a new cluster from the remains of the old. @module */
 
 import { isServingRequests } from '../faults.ts';
-import type { Operator } from './operator.ts';
+import type { ReplicaOperator } from './operator.ts';
 import {
   BOOTSTRAP_EXPECT,
   IDS,
@@ -17,7 +17,10 @@ import { backUp, recover, restore } from './subcommands.ts';
 const STARTUP_TIMEOUT_MS = 6000;
 
 /** Starts empty machines. All of them must wait. */
-async function startBeforeRestore(operator: Operator, hosts: readonly Host[]): Promise<void> {
+async function startBeforeRestore(
+  operator: ReplicaOperator,
+  hosts: readonly Host[],
+): Promise<void> {
   const { until, count } = operator.site;
   for (const host of hosts) operator.powerOn(host);
   if (await until(() => hosts.some((host) => storedClusterID(host) !== ''), STARTUP_TIMEOUT_MS)) {
@@ -28,7 +31,7 @@ async function startBeforeRestore(operator: Operator, hosts: readonly Host[]): P
 }
 
 /** Loses all machines, then restores a backup onto one of the new initial voters. */
-async function restoreAll(operator: Operator): Promise<void> {
+async function restoreAll(operator: ReplicaOperator): Promise<void> {
   const backup = await operator.retry(() => backUp(operator, operator.pickHost(operator.hosts)));
   await operator.pause(1500);
   const ids = IDS.slice(0, operator.hosts.length);
@@ -51,7 +54,7 @@ async function restoreAll(operator: Operator): Promise<void> {
 }
 
 /** All machines but one are lost. It becomes a new cluster, and new machines join it. */
-async function recoverOne(operator: Operator): Promise<void> {
+async function recoverOne(operator: ReplicaOperator): Promise<void> {
   await operator.pause(1500);
   await operator.untilReady();
   const { hosts } = operator;

@@ -6,7 +6,7 @@ import { parseRecord, RECOVERY } from '../../../../raft/ports/stable.ts';
 import { InvariantChecker } from '../../../../testing/sim/checker/invariant-checker.ts';
 import { SimDirectory, SimFile } from '../../../../testing/sim/disk/file-tree.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
-import type { Operator } from './operator.ts';
+import type { ReplicaOperator } from './operator.ts';
 import { type Host, Service } from './service.ts';
 
 const SITE = 'drill';
@@ -40,7 +40,11 @@ function isRecovering({ disk }: Host): boolean {
  * Briefly runs copies of these hosts, with the same cluster name and IDs, and with `peers` that list
  * only the drill site. No copy may connect to another site.
  */
-export function startDrill({ site }: Operator, hosts: readonly Host[], peers: readonly ServerID[]) {
+export function startDrill(
+  { site }: ReplicaOperator,
+  hosts: readonly Host[],
+  peers: readonly ServerID[],
+) {
   const { service, network } = site;
   const { scheduler, randomFor, write, checker: mainChecker } = service.cluster.world;
   const name = `${SITE}${network.watchers.size}`;

@@ -1,19 +1,19 @@
 import type { ServerID } from '../../../../raft/configuration.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
-import type { Operator } from './operator.ts';
+import type { ReplicaOperator } from './operator.ts';
 import { type Host, type Manifest, storedClusterID } from './service.ts';
 import type { Backup } from './subcommands.ts';
 
 /** The running and stopped machines in a random-step run. */
 export class Fleet {
-  readonly operator: Operator;
+  readonly operator: ReplicaOperator;
   /** Machines that stay powered off until the operator starts them. */
   readonly stopped = new Set<Host>();
   /** Machines that were removed, replaced or presumed lost, but still have their disks. */
   readonly retired = new Set<Host>();
   readonly backups: Backup[] = [];
 
-  constructor(operator: Operator) {
+  constructor(operator: ReplicaOperator) {
     this.operator = operator;
   }
 

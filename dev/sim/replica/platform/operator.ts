@@ -17,7 +17,7 @@ const WAIT_TIMEOUT_MS = 90_000;
 const GRACE_MS = 5000;
 const MAX_STALE_MS = 3000;
 
-/** The deployment that an {@link Operator} manages. */
+/** The deployment that a {@link ReplicaOperator} manages. */
 export interface Site {
   readonly service: Service;
   readonly monitor: ServiceMonitor;
@@ -35,7 +35,7 @@ export interface Site {
 }
 
 /** The basic actions that make up procedures. The operator can observe only replica readiness. */
-export class Operator {
+export class ReplicaOperator {
   /** The IDs of the clusters that the operator created with `restore` or `recover`. */
   readonly createdClusterIDs = new Set<string>();
   readonly site: Site;

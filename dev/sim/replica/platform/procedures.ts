@@ -8,7 +8,7 @@ import {
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
 import { awaitedVoter, removeLostVoter, removeMember } from '../operator-tasks.ts';
-import type { Operator } from './operator.ts';
+import type { ReplicaOperator } from './operator.ts';
 import type { Host, Manifest } from './service.ts';
 import { CALL_TIMEOUT_MS, reset } from './subcommands.ts';
 
@@ -24,18 +24,18 @@ export interface Procedure {
   readonly name: string;
   /** Whether the procedure applies to a cluster of this size and discovery mode. */
   readonly appliesTo: (size: number, usesGossip: boolean) => boolean;
-  readonly run: (operator: Operator) => Promise<void>;
+  readonly run: (operator: ReplicaOperator) => Promise<void>;
 }
 
 /** Returns the manifest of the initial replica with zero-based `index`. */
-export function initialManifest({ site }: Operator, index: number, size: number): Manifest {
+export function initialManifest({ site }: ReplicaOperator, index: number, size: number): Manifest {
   if (!site.usesGossip) return { peers: IDS.slice(0, size) };
   return { expect: index < BOOTSTRAP_EXPECT ? BOOTSTRAP_EXPECT : 0 };
 }
 
 /** Starts `size` replicas on new machines, at staggered times, and runs `init` on the first. */
 export async function startAll(
-  operator: Operator,
+  operator: ReplicaOperator,
   size: number,
   manifest?: Manifest,
 ): Promise<void> {
@@ -47,7 +47,7 @@ export async function startAll(
 }
 
 /** Performs a rolling restart, optionally with a new manifest. */
-async function rollingRestart(operator: Operator, manifest?: Manifest): Promise<void> {
+async function rollingRestart(operator: ReplicaOperator, manifest?: Manifest): Promise<void> {
   for (const host of operator.shuffled(operator.hosts)) {
     await operator.stop(host);
     await operator.pause(500);
@@ -58,7 +58,7 @@ async function rollingRestart(operator: Operator, manifest?: Manifest): Promise<
 }
 
 /** Picks the ID of a lost machine's replacement. With gossip, it is usually a new ID. */
-export function successorID(operator: Operator, lost: Host): ServerID {
+export function successorID(operator: ReplicaOperator, lost: Host): ServerID {
   return operator.site.usesGossip && operator.chance(0.8) ? operator.newID() : lost.id;
 }
 
@@ -66,21 +66,21 @@ export function successorID(operator: Operator, lost: Host): ServerID {
  * Returns the manifest for a replica that has lost its data. If its `peers` still dates from a
  * single-server cluster, it could not find the others, so the runbook says to list them.
  */
-function manifestToRejoin({ site, hosts }: Operator, lost: Host): Manifest {
+function manifestToRejoin({ site, hosts }: ReplicaOperator, lost: Host): Manifest {
   const manifest = site.service.manifestOf(lost);
   if (!('peers' in manifest) || manifest.peers.length > 1) return manifest;
   return { peers: [...new Set([lost, ...hosts].map(({ id }) => id))].sort() };
 }
 
 /** Starts a new machine in place of one whose data is permanently lost. */
-function addSuccessor(operator: Operator, lost: Host, id: ServerID): Host {
+function addSuccessor(operator: ReplicaOperator, lost: Host, id: ServerID): Host {
   const host = operator.add(id, manifestToRejoin(operator, lost));
   removeLostVoter(operator.site.service.cluster, host);
   return host;
 }
 
 async function startSuccessor(
-  operator: Operator,
+  operator: ReplicaOperator,
   lost: Host,
   callers = operator.hosts,
 ): Promise<void> {
@@ -91,7 +91,7 @@ async function startSuccessor(
 }
 
 /** Starts a replacement, and destroys it unless it becomes ready in time. Writes must continue. */
-async function passesHealthCheck(operator: Operator, lost: Host): Promise<boolean> {
+async function passesHealthCheck(operator: ReplicaOperator, lost: Host): Promise<boolean> {
   const { monitor, until, count } = operator.site;
   const host = addSuccessor(operator, lost, operator.newID());
   if (await until(() => isServingRequests(host), HEALTH_CHECK_GRACE_MS)) return true;
@@ -103,7 +103,7 @@ async function passesHealthCheck(operator: Operator, lost: Host): Promise<boolea
 }
 
 /** Starts a replacement with a new ID, and removes the lost voter only if the replacement asks. */
-async function rollOutSuccessor(operator: Operator, lost: Host): Promise<void> {
+async function rollOutSuccessor(operator: ReplicaOperator, lost: Host): Promise<void> {
   if (operator.chance(0.5) && (await passesHealthCheck(operator, lost))) return;
   const host = addSuccessor(operator, lost, operator.newID());
   const asksForRemoval = (): boolean => awaitedVoter(host) === lost.id;
@@ -118,7 +118,7 @@ async function rollOutSuccessor(operator: Operator, lost: Host): Promise<void> {
 }
 
 /** True if the operator removes voters, and every replica's `expect` is the size of the cluster. */
-function hasManualRollouts({ hosts, site: { service } }: Operator): boolean {
+function hasManualRollouts({ hosts, site: { service } }: ReplicaOperator): boolean {
   const manifests = hosts.map((host) => service.manifestOf(host));
   return (
     service.minVoters === null &&
@@ -126,7 +126,7 @@ function hasManualRollouts({ hosts, site: { service } }: Operator): boolean {
   );
 }
 
-async function replaceAll(operator: Operator): Promise<void> {
+async function replaceAll(operator: ReplicaOperator): Promise<void> {
   const isRollout = hasManualRollouts(operator) && operator.chance(0.7);
   for (const host of operator.shuffled(operator.hosts)) {
     if (operator.chance(0.85)) await operator.stop(host);
@@ -137,7 +137,7 @@ async function replaceAll(operator: Operator): Promise<void> {
 }
 
 /** Cuts power to all machines and restarts them, at new addresses if they use gossip. */
-export async function restartAll(operator: Operator): Promise<void> {
+export async function restartAll(operator: ReplicaOperator): Promise<void> {
   const hosts = operator.shuffled(operator.hosts);
   for (const host of hosts) host.crash('power-loss');
   await operator.pause(1000);
@@ -147,14 +147,14 @@ export async function restartAll(operator: Operator): Promise<void> {
 
 /** Restarts a replica immediately with an empty disk. */
 async function loseDisk(
-  operator: Operator,
+  operator: ReplicaOperator,
   host = operator.pickHost(operator.hosts),
 ): Promise<void> {
   operator.powerOff(host);
   addSuccessor(operator, host, host.id);
 }
 
-async function corruptDisk(operator: Operator): Promise<void> {
+async function corruptDisk(operator: ReplicaOperator): Promise<void> {
   const host = operator.pickHost(operator.hosts);
   host.crash('kill');
   oneOf(operator.random, [corruptEntry, corruptSnapshot, truncateSegment])?.(host.disk);
@@ -168,7 +168,7 @@ async function corruptDisk(operator: Operator): Promise<void> {
 }
 
 /** Adds two replicas. */
-async function grow(operator: Operator): Promise<void> {
+async function grow(operator: ReplicaOperator): Promise<void> {
   const { hosts, site } = operator;
   if (site.usesGossip) {
     for (const _ of [1, 2]) operator.add(operator.newID(), { expect: 0 });
@@ -183,7 +183,7 @@ async function grow(operator: Operator): Promise<void> {
 }
 
 /** Adds replicas with `join`, leaving existing manifests unchanged. Rolls back on failure. */
-async function growByJoin(operator: Operator, ids: readonly ServerID[]): Promise<boolean> {
+async function growByJoin(operator: ReplicaOperator, ids: readonly ServerID[]): Promise<boolean> {
   const { hosts } = operator;
   const fresh = ids.map((id) => operator.add(id, { join: hosts.map(({ address }) => address) }));
   if (await operator.site.until(() => fresh.every(isServingRequests), 2 * CALL_TIMEOUT_MS))
@@ -194,7 +194,7 @@ async function growByJoin(operator: Operator, ids: readonly ServerID[]): Promise
 
 /** Decommissions a replica's machine and removes it from the cluster. */
 async function decommission(
-  operator: Operator,
+  operator: ReplicaOperator,
   host: Host,
   staying: readonly Host[],
 ): Promise<void> {
@@ -209,7 +209,7 @@ async function decommission(
 
 /** Removes a stopped replica from the cluster, unless it has already been removed. */
 async function removeStopped(
-  operator: Operator,
+  operator: ReplicaOperator,
   host: Host,
   staying: readonly Host[],
 ): Promise<void> {
@@ -223,7 +223,7 @@ async function removeStopped(
 }
 
 /** Removes two replicas: the last two in `peers`, or the join-only ones. */
-async function shrink(operator: Operator): Promise<void> {
+async function shrink(operator: ReplicaOperator): Promise<void> {
   const { service, usesGossip } = operator.site;
   const peers = IDS.slice(0, operator.hosts.length - 2);
   const stays = (host: Host): boolean => {
@@ -241,7 +241,11 @@ async function shrink(operator: Operator): Promise<void> {
 /**
  * With two voters, a quorum needs both, so the leaving voter must keep running until it is removed.
  */
-async function leaveGracefully(operator: Operator, host: Host, staying: Host[]): Promise<void> {
+async function leaveGracefully(
+  operator: ReplicaOperator,
+  host: Host,
+  staying: Host[],
+): Promise<void> {
   const isRemoved = (): boolean => staying.every((one) => hasRemoved(one, host));
   operator.decommissioned.add(host.id);
   while (!isRemoved()) {
@@ -260,7 +264,7 @@ function hasRemoved({ raft }: Host, other: Host): boolean {
 }
 
 /** A machine dies, and the operator removes it or, by mistake, a running one. */
-async function leave(operator: Operator): Promise<void> {
+async function leave(operator: ReplicaOperator): Promise<void> {
   const { monitor } = operator.site;
   const dead = operator.pickHost(operator.hosts);
   operator.powerOff(dead);

@@ -3,7 +3,7 @@ import { RaftTriggers, type TriggerKind } from '../../../../testing/sim/faults/t
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { isServingRequests } from '../faults.ts';
 import { Fleet } from './fleet.ts';
-import type { Operator } from './operator.ts';
+import type { ReplicaOperator } from './operator.ts';
 import { COMMON_STEPS, removeEmptyVoter, STEPS, takeBackup } from './steps.ts';
 
 const STEPS_PER_RUN = 14;
@@ -14,7 +14,7 @@ const TRIGGERS = ['configuration-change', 'promotion', 'election', 'term-or-vote
 
 /** Waits for a Raft event, picked from `kinds`, on any server. Returns false on timeout. */
 async function waitForEvent(
-  { random, site }: Operator,
+  { random, site }: ReplicaOperator,
   triggers: RaftTriggers,
   kinds: readonly [TriggerKind, ...TriggerKind[]],
 ): Promise<boolean> {
@@ -24,7 +24,7 @@ async function waitForEvent(
 }
 
 /** Randomly continues at once, sleeps, or waits for a successful write or a Raft event. */
-async function waitForNextStep(operator: Operator, triggers: RaftTriggers): Promise<void> {
+async function waitForNextStep(operator: ReplicaOperator, triggers: RaftTriggers): Promise<void> {
   const { monitor, until } = operator.site;
   const how = oneOf(operator.random, ['no', 'pause', 'write', 'write', 'moment']);
   if (how === 'pause') await operator.pause(MAX_GAP_MS);
@@ -45,7 +45,7 @@ async function interruptChange(fleet: Fleet, triggers: RaftTriggers): Promise<vo
 }
 
 /** Takes random steps. Each run uses only a few kinds, so that they interact often. */
-export async function runRandomSteps(operator: Operator): Promise<Fleet> {
+export async function runRandomSteps(operator: ReplicaOperator): Promise<Fleet> {
   const { random, site } = operator;
   const { checker, write } = site.service.cluster.world;
   const fleet = new Fleet(operator);

@@ -16,7 +16,7 @@ import { DISASTERS } from './disasters.ts';
 import { NetworkWithDNS } from './dns.ts';
 import { Fleet } from './fleet.ts';
 import { Neighbor } from './neighbor.ts';
-import { Operator } from './operator.ts';
+import { ReplicaOperator } from './operator.ts';
 import { BOOTSTRAP_EXPECT, IDS, PROCEDURES, startAll } from './procedures.ts';
 import { runRandomSteps } from './random-steps.ts';
 import { Service } from './service.ts';
@@ -53,7 +53,7 @@ class PlatformRun {
   readonly #service: Service;
   readonly #neighbor: Neighbor | null;
   readonly #monitor: ServiceMonitor;
-  readonly #operator: Operator;
+  readonly #operator: ReplicaOperator;
   readonly #injector: FaultInjector;
   readonly #script: Script | undefined;
   readonly #followsProcedures: boolean;
@@ -85,7 +85,7 @@ class PlatformRun {
     this.#monitor = new ServiceMonitor(this.#service, (rule, text) =>
       plain.checker.violated(rule, text),
     );
-    this.#operator = new Operator({
+    this.#operator = new ReplicaOperator({
       service: this.#service,
       monitor: this.#monitor,
       network,

@@ -22,7 +22,7 @@ import { DiskStore } from '../../../../testing/sim/disk/disk-log-store.ts';
 import { SimStreamLayer } from '../../../../testing/sim/network/sim-stream-layer.ts';
 import { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { newInmemTransport } from '../../../../transport/inmem-transport.ts';
-import type { Operator } from './operator.ts';
+import type { ReplicaOperator } from './operator.ts';
 import { type Host, storedClusterID } from './service.ts';
 
 /** The timeout of the operator's calls. */
@@ -38,7 +38,7 @@ export interface Backup {
 
 /** Runs a subcommand in its own process on a stopped host. Returns its error, or `null`. */
 async function runSubcommand(
-  { site }: Operator,
+  { site }: ReplicaOperator,
   host: Host,
   name: string,
   command: (process: SimProcess) => Promise<void>,
@@ -67,7 +67,7 @@ async function openStore(host: Host, process: SimProcess): Promise<ReplicaStore>
 }
 
 /** Takes a backup on a replica that is ready. */
-export async function backUp(operator: Operator, host: Host): Promise<Backup | Error> {
+export async function backUp(operator: ReplicaOperator, host: Host): Promise<Backup | Error> {
   const { monitor, service } = operator.site;
   const commands = monitor.acknowledged(host);
   const open = await operator.call(host, (replica) => service.backUp(replica, CALL_TIMEOUT_MS));
@@ -76,7 +76,7 @@ export async function backUp(operator: Operator, host: Host): Promise<Backup | E
 
 /** Runs `quorate restore`, killing it after `limitMs`. */
 export async function restore(
-  operator: Operator,
+  operator: ReplicaOperator,
   host: Host,
   backup: Backup,
   limitMs?: number,
@@ -102,7 +102,7 @@ function hasCommand({ disk: { visible } }: Host, command: string): boolean {
 }
 
 /** Simulates a former member's response to `quorate recover`. */
-function queryMember({ hosts }: Operator, member: MemberResponse['member']): MemberResponse {
+function queryMember({ hosts }: ReplicaOperator, member: MemberResponse['member']): MemberResponse {
   const { id, address } = member;
   const host = hosts.find((one) => one.id === id && one.address === address);
   if (!host?.running || host.hasStopped || host.process?.isPaused) {
@@ -115,7 +115,7 @@ function queryMember({ hosts }: Operator, member: MemberResponse['member']): Mem
 /**
  * Runs the checks of `quorate recover` and records the request. Returns the members that responded.
  */
-async function requestRecovery(operator: Operator, host: Host, store: ReplicaStore) {
+async function requestRecovery(operator: ReplicaOperator, host: Host, store: ReplicaStore) {
   if (host.isCorrupt) throw new Error('the data is corrupt');
   if ((await readRecord(store, RECOVERY)) !== null)
     throw new Error('a recovery is already pending');
@@ -147,7 +147,7 @@ async function requestRecovery(operator: Operator, host: Host, store: ReplicaSto
  * @param machines all past and present machines that still have a disk
  */
 export async function recover(
-  operator: Operator,
+  operator: ReplicaOperator,
   host: Host,
   machines: readonly Host[],
 ): Promise<Error | null> {
@@ -175,7 +175,7 @@ export async function recover(
 
 /** Runs `quorate reset` once, passing the addresses of all running replicas. */
 async function tryReset(
-  operator: Operator,
+  operator: ReplicaOperator,
   host: Host,
   acceptDataLoss: string,
 ): Promise<Error | null> {
@@ -223,7 +223,7 @@ async function openWithoutLog(host: Host, process: SimProcess): Promise<ReplicaS
  * Runs `quorate reset`. With `acceptsDataLoss`, retries with the cluster ID named in a rejection.
  */
 export async function reset(
-  operator: Operator,
+  operator: ReplicaOperator,
   host: Host,
   acceptsDataLoss: boolean,
 ): Promise<Error | null> {
