@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ScriptedCluster } from '../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../dev/sim/cluster/scripted-cluster.ts';
 import { Configuration } from '../../index.ts';
 import type { RaftProbeResult } from '../admin/diagnosis/status-responses.ts';
 import { RequestClient } from '../admin/protocol/request-client.ts';

@@ -3,7 +3,7 @@ import {
   type RunningServer,
   ScriptedCluster,
   type ServerOptions,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+} from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { RaftState, type Timeout } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { type CallContext, type CallFuture, serveCluster } from '../index.ts';

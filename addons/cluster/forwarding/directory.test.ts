@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { ServerSuffrage } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { AdminServer } from '../../admin/requests/admin-server.ts';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { INVALID_COMMAND } from '../../../dev/sim/cluster/list-fsm.ts';
-import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import type { ApplyFuture } from '../../../index.ts';
 import { concatBytes, utf8 } from '../../../internal/bytes.ts';
 import { SimStreamLayer } from '../../../testing/sim/network/sim-stream-layer.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 
 it("writes nothing to the cluster that is calling its address's previous owner", async () => {
   const sim = new ScriptedCluster();

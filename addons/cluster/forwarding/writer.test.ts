@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { SEED } from '../../../dev/fixtures/tier.ts';
-import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { RequestClient } from '../../admin/protocol/request-client.ts';

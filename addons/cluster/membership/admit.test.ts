@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { IDENTITY, type StableStore, writeRecord } from '../../../raft/ports/stable.ts';
 
 const addressOf = ({ raft }: RunningServer, id: string) =>

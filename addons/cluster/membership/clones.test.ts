@@ -4,7 +4,7 @@ import {
   type RunningServer,
   ScriptedCluster,
   type ServerOptions,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+} from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { RaftState } from '../../../index.ts';
 import { STATUS } from '../../admin/requests/status.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import type { LogStore, StableStore } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger.ts';
-import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { RaftState } from '../../../index.ts';
 import type { JoinOptions, Seeds } from '../index.ts';
 

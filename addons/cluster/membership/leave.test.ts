@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { RaftState } from '../../../index.ts';
 
 const leave = (sim: ScriptedCluster, server: RunningServer, timeout?: number) =>

@@ -3,7 +3,7 @@ import {
   type RunningServer,
   ScriptedCluster,
   type ServerOptions,
-} from '../../../dev/sim/cluster/simulated-cluster.ts';
+} from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { defaultConfig, RaftState } from '../../../index.ts';
 import { NAME_GONE } from '../../admin/requests/gone.ts';
 import { STATUS } from '../../admin/requests/status.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { MAX_ADDRESSES } from './seeds.ts';
 

@@ -1,5 +1,5 @@
 import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
-import type { RunningServer, ScriptedCluster, ServerOptions } from './simulated-cluster.ts';
+import type { RunningServer, ScriptedCluster, ServerOptions } from './scripted-cluster.ts';
 
 /** The snapshot from which a migrated server starts. */
 export interface Import extends Pick<ServerOptions, 'serves'> {

@@ -4,7 +4,7 @@ import type { CrashKind } from '../../../testing/sim/disk/disk.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { copyDisk } from '../replica/platform/drill.ts';
-import type { RunningServer } from './simulated-cluster.ts';
+import type { RunningServer } from './scripted-cluster.ts';
 
 /** A machine that runs a server. Its `id` is the machine's name; see {@link Machines.idOf}. */
 export type Host = SimNode<RunningServer>;

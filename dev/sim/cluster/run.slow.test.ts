@@ -3,7 +3,7 @@ import { CallHistory } from './call-history.ts';
 import { GoneVoters } from './gone-voters.ts';
 import { plainMajority } from './plain-majority.ts';
 import { runCluster } from './run.ts';
-import { ScriptedCluster } from './simulated-cluster.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
 
 it('violates no invariant under random faults', async () => {
   const seen = new Set<string>();

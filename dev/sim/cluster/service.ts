@@ -4,7 +4,7 @@ import type { Timeout } from '../../../raft/timeout.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import type { CallHistory } from './call-history.ts';
 import type { Machines } from './machines.ts';
-import type { RunningServer } from './simulated-cluster.ts';
+import type { RunningServer } from './scripted-cluster.ts';
 
 const BUSY_CLIENTS = 2;
 /** More commands than the send window holds. */

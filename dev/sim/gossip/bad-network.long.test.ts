@@ -3,8 +3,8 @@ import { decodeSerf } from '../../../addons/gossip/serf-messages.ts';
 import type { PacketMessage } from '../../../addons/gossip/wire/packet.ts';
 import { seededRandom } from '../../../internal/random.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
 import type { SimSocket } from './sim-sockets.ts';
-import { ScriptedCluster } from './simulated-cluster.ts';
 
 /** Returns the distinct values that running members hold for `owner`'s key. */
 function valuesOf({ members }: ScriptedCluster, owner: string): unknown[] {

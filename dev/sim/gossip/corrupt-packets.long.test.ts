@@ -9,7 +9,7 @@ import {
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
 import { GossipCluster } from './gossip-cluster.ts';
 import { findDisagreement } from './invariants.ts';
-import { ScriptedCluster } from './simulated-cluster.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
 
 const PACKETS = 100_000;
 const wire: WireOptions = {

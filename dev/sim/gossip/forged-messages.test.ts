@@ -5,7 +5,7 @@ import type { PacketMessage } from '../../../addons/gossip/wire/packet.ts';
 import type { StreamMessage } from '../../../addons/gossip/wire/stream-body.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { Encoder } from '../../../internal/msgpack/encode.ts';
-import { ScriptedCluster } from './simulated-cluster.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
 
 const SETTLING_MS = 5000;
 const YEAR_MS = 365 * 24 * 3600 * 1000;

@@ -9,8 +9,8 @@ import { seededRandom } from '../../../internal/random.ts';
 import { HEALTHY_NETWORK } from '../../../testing/sim/network/conditions.ts';
 import type { Member } from './gossip-cluster.ts';
 import { findDisagreement } from './invariants.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
 import { SIMULATED_CONFIG } from './sim-member.ts';
-import { ScriptedCluster } from './simulated-cluster.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { ScriptedCluster } from '../../../dev/sim/cluster/simulated-cluster.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 
 it.each([
   ['dropIncoming', 'sim:c', 1],
