@@ -27,7 +27,9 @@ async function start(localID: string) {
   const config = { ...defaultConfig(), localID, logger: silentLogger };
   const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);
   onTestFinished(() => raft.shutdown({ transferLeadership: false }));
-  return { raft, fsm, cluster: serveCluster(raft), address: transport.localAddr() };
+  const calls = { ping: vi.fn(() => localID) };
+  const cluster = serveCluster(raft, { calls });
+  return { raft, fsm, calls, cluster, address: transport.localAddr() };
 }
 
 it('forwards while a Go server follows, and says why it cannot while one leads', async () => {
@@ -52,6 +54,40 @@ it('forwards while a Go server follows, and says why it cannot while one leads',
   });
   await expect(b.cluster.readIndex(0)).rejects.toMatchObject(cause);
   await b.cluster.join([a.address], { nonvoter: true });
+});
+
+it('runs no handler and no job while a Go server leads, and resumes afterward', async () => {
+  const theirs = await makeCluster([{ id: 'go', kind: 'go' }]);
+  await theirs.startAll();
+  await theirs.leader();
+  const { raft, calls, cluster, address } = await start('a');
+  const signals: AbortSignal[] = [];
+  void cluster.whileLeader(async (signal) => {
+    signals.push(signal);
+    await once(signal, 'abort');
+  });
+  const aborted = () => signals.map((signal) => signal.aborted);
+  async function expectGoToLead() {
+    await expect.poll(() => raft.leaderWithID().id, POLL_OPTIONS).toBe('go');
+    await expect(cluster.call('ping', undefined, 0)).rejects.toMatchObject({
+      code: 'ERR_NOT_APPLIED',
+      cause: { code: 'ERR_UNSUPPORTED_PROTOCOL' },
+    });
+    expect(await cluster.leader(0)).toMatchObject({ id: 'go', meta: null });
+  }
+
+  await theirs.request('go', 'addVoter', { server: 'a', address });
+  await expectGoToLead();
+  expect([aborted(), calls.ping.mock.calls]).toEqual([[], []]);
+
+  await theirs.request('go', 'transfer', { server: 'a', address });
+  await expect.poll(aborted, POLL_OPTIONS).toEqual([false]);
+  expect(await cluster.call('ping', undefined, 0)).toBe('a');
+
+  await raft.leadershipTransferToServer('go', theirs.node('go').address);
+  await expectGoToLead();
+  expect(aborted()).toEqual([true]);
+  expect(calls.ping).toHaveBeenCalledOnce();
 });
 
 async function importRecipe() {
