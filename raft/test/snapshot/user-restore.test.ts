@@ -372,3 +372,13 @@ function hookSink(snaps: SnapshotStore, hooks: Partial<SnapshotSink>): void {
     };
   };
 }
+
+it('restores a snapshot from before hashicorp/raft 1.0, and stores the current version', async () => {
+  const { cluster, time, leader, raft } = await started();
+  await time.result(raft.restore({ ...metaOf(NEW), version: 0 }, bytesOf(NEW)));
+  await applyAll(cluster, leader, ['next']);
+  await cluster.waitForConvergence(3);
+  expect(leader.applied).toEqual([...NEW, 'next']);
+  expect(await leader.snaps.list()).toMatchObject([{ version: 1 }]);
+  await cluster.close();
+});
