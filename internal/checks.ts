@@ -112,10 +112,12 @@ export function checkStream(name: string, value: unknown): void {
 
 /** Converts any thrown value to an Error. */
 export function asError(thrown: unknown): Error {
-  if (isError(thrown)) return thrown;
   try {
-    return new Error(String(thrown));
+    if (!isError(thrown)) return new Error(String(thrown));
+    // Callers read the message, so a getter must throw here if at all.
+    void thrown.message;
+    return thrown;
   } catch {
-    return new Error(describe(thrown)); // an object without `toString`
+    return new Error(describe(thrown)); // an object without `toString`, or with such a getter
   }
 }

@@ -89,12 +89,12 @@ export class CallRun {
         },
       });
     } catch (thrown) {
-      const cause = thrownError(thrown);
-      if (outcome === 'not-applied') return this.#end(refused(cause, index));
-      // The handler has run, but neither that nor the outcome of its own command tells what it did.
-      if ((Reflect.get(cause, 'outcome') ?? outcome) !== outcome) outcome = 'unknown';
-      const error = new RaftError('ERR_REMOTE', 'the handler threw', { cause });
-      return this.#end({ outcome, index, response: null, error });
+      if (outcome === 'not-applied') return this.#end(refused(asError(thrown), index));
+      try {
+        return this.#fail(thrownError(thrown));
+      } catch {
+        return this.#fail(new Error('the handler threw a value whose properties cannot be read'));
+      }
     }
     try {
       this.#end({ outcome, index, response: encodeResponse(value, roomBytes?.()), error: null });
@@ -106,6 +106,15 @@ export class CallRun {
   /** Aborts the signal, and discards what the handler returns, as with a job. */
   abort(error: Error): void {
     this.#end({ outcome: 'unknown', index: this.#index, response: null, error }, error);
+  }
+
+  /** Answers with what the handler threw. Throws if one of its getters does. */
+  #fail(cause: Error): void {
+    // The handler has run, but neither that nor the outcome of its own command tells what it did.
+    const outcome =
+      (Reflect.get(cause, 'outcome') ?? 'applied') === 'applied' ? 'applied' : 'unknown';
+    const error = new RaftError('ERR_REMOTE', 'the handler threw', { cause });
+    this.#end({ outcome, index: this.#index, response: null, error });
   }
 
   #end(result: CommandResult, reason: Error = RETURNED): void {

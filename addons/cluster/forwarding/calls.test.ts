@@ -34,6 +34,11 @@ function serve({ raft, id, fsm }: RunningServer) {
         cluster.apply(utf8(command), { signal, timeout: 300 }),
       large: () => new Uint8Array(1_000_000).fill(runs.push('large'), 0, 1),
       set: () => new Set(),
+      unreadable([key, isError]: [string, boolean]) {
+        throw Object.defineProperty(isError ? new Error() : {}, key, { get: () => JSON.parse('') });
+      },
+      yieldTo: (to: { id: string; address: string }) =>
+        raft.leadershipTransferToServer(to.id, to.address),
       reject: (fields: object) => Promise.reject(fields),
       assign: (fields: object) => Promise.reject(Object.assign(new Error(), fields)),
     },
@@ -330,4 +335,25 @@ it('rejects calls that are not a plain object of functions', async () => {
   ] as const) {
     expect(() => serveCluster(raft, { calls } as never)).toThrow(problem);
   }
+});
+
+it.each(CALLERS)('answers %s if a handler throws something that cannot be read', async (name) => {
+  const servers = await three();
+  for (const key of ['message', 'name', 'code', 'outcome', 'cause']) {
+    for (const isError of [false, true])
+      expect(await servers[name].ask('unreadable', [key, isError])).toMatch(/^applied/);
+  }
+});
+
+it.each(CALLERS)('tells %s that its handler has transferred the leadership', async (name) => {
+  const servers = await three();
+  const { sim, c } = servers;
+  const { server, cluster } = servers[name];
+  const call = () => cluster.call('yieldTo', { id: 'c', address: c.server.address });
+  await expect(sim.call(server, call)).rejects.toMatchObject({
+    code: 'ERR_OUTCOME_UNKNOWN',
+    message: expect.stringMatching(/: the leadership was transferred or lost before .* returned$/),
+    cause: { code: 'ERR_LEADERSHIP_LOST' },
+  });
+  expect(await servers[name].ask('state')).toMatchObject({ id: 'c' });
 });

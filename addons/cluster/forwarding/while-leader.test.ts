@@ -110,8 +110,15 @@ it('waits for a job that ignores its signal, and says so', async () => {
   await sim.run(5000);
   expect(states()).toEqual(['ERR_LEADERSHIP_LOST']);
   expect(JSON.stringify(warn.mock.calls)).toContain('ignores its aborted signal');
+  const reported = async () => (await sim.request(a, STATUS, null)).jobFailure;
+  expect(await reported()).toMatchObject({ isStuck: true });
+  await transfer(sim, a, b);
+  expect(await reported(), 'a follower has no job to start').toBeNull();
+  await transfer(sim, b, a);
+  expect(await reported()).toMatchObject({ isStuck: true });
   await sim.begin(a, () => stuck.resolve());
   await sim.until(() => states().length === 2);
+  expect(await reported()).toBeNull();
 });
 
 it('aborts the job of a leader that is partitioned', async () => {
@@ -187,7 +194,7 @@ it('restarts a job that throws after a growing delay, and reports it until it re
   expect(tenths).toEqual([1, 2, 4, 8, 16, 32, 64, 100, 100]);
   expect(JSON.stringify(error.mock.calls).match(/job failed/g)).toHaveLength(9);
   const reported = async () => (await sim.request(a, STATUS, null)).jobFailure;
-  expect(await reported()).toEqual({ count: 9, detail: 'a bug' });
+  expect(await reported()).toEqual({ count: 9, detail: 'a bug', isStuck: false });
   await sim.run(30_000);
   expect(await reported()).toBeNull();
 });
@@ -282,4 +289,14 @@ it('logs a restore only once it has replaced the state, and no failure of a job'
   await sim.run(20);
   await sim.call(a, () => a.raft.restore(meta, reader));
   expect(logged()).toEqual(['restored a backup']);
+});
+
+it('restarts a job that throws an error whose message cannot be read', async () => {
+  const sim = new ScriptedCluster();
+  const a = await sim.found('a');
+  const error = Object.defineProperty(new Error(), 'message', { get: () => JSON.parse('') });
+  const { runs } = await startJob(sim, a, () => Promise.reject(error));
+  await sim.run(1000);
+  expect((await sim.request(a, STATUS, null)).jobFailure).toMatchObject({ count: runs.length });
+  expect(runs.length).toBeGreaterThan(2);
 });
