@@ -1,5 +1,4 @@
-/** A `WeakMap` slows down sharply beyond 2^21 entries, because V8 has no more hashes. */
-const MAX_SIZE = 2 ** 20;
+import { LargeWeakMap } from './large-weak-map.ts';
 
 /**
  * Remembers the objects of a generator's items without keeping them alive. The items may be copies
@@ -11,9 +10,7 @@ export class ReleasedObjects {
   item: unknown = null;
   position: number;
   /** The position of each object's item. */
-  #positions = new WeakMap<object, number>();
-  readonly #maps = [this.#positions];
-  #count = 0;
+  readonly #positions = new LargeWeakMap<number>();
 
   constructor(owner: string | undefined, position: number) {
     this.owner = owner;
@@ -22,19 +19,11 @@ export class ReleasedObjects {
 
   /** Returns the position of the item with which `value` was added, if any. */
   positionOf(value: object): number | undefined {
-    for (const map of this.#maps) {
-      const position = map.get(value);
-      if (position !== undefined) return position;
-    }
-    return undefined;
+    return this.#positions.get(value);
   }
 
   /** Adds an object of the current item. */
   add(value: object): void {
-    this.#positions.set(value, this.position);
-    this.#count += 1;
-    if (this.#count % MAX_SIZE > 0) return;
-    this.#positions = new WeakMap();
-    this.#maps.push(this.#positions);
+    this.#positions.add(value, this.position);
   }
 }

@@ -14,7 +14,7 @@ it('accepts only the tag of a Buffer in a command', () => {
 });
 
 it.each([
-  ['an unknown tag', '81 06 c0', 'a key must be a string'],
+  ['an unknown tag', '81 08 c0', 'a key must be a string'],
   ['a tag beside another key', '82 00 c400 a161 01', 'a key must be a string'],
   ['a Buffer as a key', '81 8100c400 01', 'a key must be a string'],
   ['an oversized key', `81 8102 da3e83 22${'61'.repeat(16_001)}22 01`, 'a key must be a string'],
@@ -32,6 +32,18 @@ it.each([
   ['a reference to a later object', '92 81 05 01 90', 'must name an earlier object'],
   ['a negative reference', '91 81 05 ff', 'must name an earlier object'],
   ['a reference as a key', '81 810500 01', 'a key must be a string'],
+  ['a note without numbers', '81 06 92 c6 00000000 90', 'tag 6 is invalid'],
+  ['a note without an item', '81 06 92 c6 00000004 00000000', 'tag 6 is invalid'],
+  ['a truncated note', '81 07 92', 'tag 7 is invalid'],
+  ['a shared date without an ID', '81 07 92 c6 00000004 00000000 90', 'tag 7 is invalid'],
+  ['a note inside an item', '91 81 06 92 c6 00000004 00000000 90', 'a key must be a string'],
+  ['a missing frozen object', '81 06 92 c6 00000004 00000001 90', 'tag 6 must name'],
+  ['frozen bytes', '81 06 92 c6 00000004 00000000 c40101', 'tag 6 must name'],
+  [
+    'a shared date that is an array',
+    '81 07 92 c6 00000008 00000000 00000000 90',
+    'must name a date',
+  ],
   ['a truncated tag', '91 81', 'cannot fit'],
 ])('rejects %s', (_name, bytes, text) => {
   expect(() => decodeItem(hex(bytes))).toThrow(text);

@@ -4,11 +4,13 @@
  * msgpackr's decoders for them are process-wide and belong to the application.
  */
 
+// Node.js has this module built in. For a browser, a bundler takes the package of that name.
+import { Buffer } from 'buffer';
 import { MsgpackError } from '../msgpack/error.ts';
 import { Timestamp } from '../time/timestamp.ts';
 import { isBytes } from '../type-guards.ts';
 
-/** These numbers are part of the stored formats. */
+/** These numbers are part of the stored formats. `NoteTag` continues them. */
 export const Tag = {
   Buffer: 0,
   Timestamp: 1,
@@ -27,20 +29,41 @@ export function tagged(tag: number, content: unknown): Map<number, unknown> {
   return new Map([[tag, content]]);
 }
 
-/** The objects that are decoded so far, by their number; `null` for a value without references. */
-export type Decoded = unknown[] | null;
+/** Numbers a value's objects as they are decoded. */
+export class DecodedObjects {
+  readonly #objects: object[] = [];
+  readonly #replace: ((object: object, number: number) => object) | undefined;
+
+  /** @param replace can put another date in the place of a date */
+  constructor(replace?: (object: object, number: number) => object) {
+    this.#replace = replace;
+  }
+
+  /** Returns the object that takes this place. */
+  add(object: object): object {
+    const kept = this.#replace?.(object, this.#objects.length) ?? object;
+    this.#objects.push(kept);
+    return kept;
+  }
+
+  at(number: number): object | undefined {
+    return this.#objects[number];
+  }
+}
+
+/** `null` for a value whose objects need no numbers. */
+export type Decoded = DecodedObjects | null;
 
 /** Returns the value that {@link tagged} stands for, or throws a `MsgpackError`. */
 export function untag(tag: number, content: unknown, decoded: Decoded): unknown {
   if (tag === Tag.Reference) {
-    const target = typeof content === 'number' ? decoded?.[content] : undefined;
+    const target = typeof content === 'number' ? decoded?.at(content) : undefined;
     if (target !== undefined) return target;
     throw new MsgpackError('a reference must name an earlier object');
   }
   const value = valueOfTag(tag, content);
   if (value === null) throw new MsgpackError(`the content of tag ${tag} is invalid`);
-  if (typeof value === 'object') decoded?.push(value);
-  return value;
+  return typeof value === 'object' ? (decoded?.add(value) ?? value) : value;
 }
 
 function valueOfTag(tag: number, content: unknown): unknown {
@@ -52,9 +75,6 @@ function valueOfTag(tag: number, content: unknown): unknown {
 }
 
 function bufferOf(bytes: Uint8Array): Uint8Array {
-  // Browsers have no `Buffer`.
-  const { Buffer } = globalThis;
-  if (Buffer === undefined) return bytes;
   if (bytes.length > MAX_ON_HEAP_BYTES)
     return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   // Reading `.buffer` would move these bytes out of the heap, which is slower than a copy.

@@ -7,8 +7,7 @@ import { FrameWriter } from './item-frames.ts';
 function bytesOf(...items: unknown[]): Uint8Array {
   const frames = new FrameWriter(msgpackCodec);
   for (const item of items) frames.add(item);
-  frames.end();
-  return frames.take();
+  return new Uint8Array(Buffer.concat([...frames.end()]));
 }
 
 function hashOf(bytes: Uint8Array, chunkBytes = bytes.length): number | null {

@@ -3,25 +3,17 @@ import { crc32 } from '../../internal/checksum/crc32.ts';
 import { addHashes, Hasher } from '../../internal/hash-value.ts';
 import { COPIED, type SharingCodec } from '../../internal/shared-objects.ts';
 import { asTree } from './as-tree.ts';
-import { END_MARKER, FORMAT, HEADER_BYTES, MAX_ITEM_BYTES } from './item-frames.ts';
+import {
+  type Block,
+  END_MARKER,
+  FORMAT,
+  HEADER_BYTES,
+  itemsOf,
+  MAX_ITEM_BYTES,
+} from './item-frames.ts';
 
 /** An item of up to this many values is compared with its equal that shares nothing. */
 const MAX_COPIED_VALUES = 2 ** 26;
-
-/** Whole items with their lengths, the first of which has this position in the snapshot. */
-interface Block {
-  readonly bytes: Uint8Array;
-  readonly position: number;
-}
-
-function* itemsOf({ bytes }: Block): Generator<Uint8Array, void> {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  for (let at = 0; at < bytes.length;) {
-    const start = at + HEADER_BYTES;
-    at = start + view.getUint32(at);
-    yield bytes.subarray(start, at);
-  }
-}
 
 /**
  * Hashes the items of a typed snapshot, whichever objects they share. It needs only the bytes, so it

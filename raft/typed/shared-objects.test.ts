@@ -1,10 +1,12 @@
 import { setImmediate } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { startWithLeader } from '../../dev/fixtures/behavior.ts';
 import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
 import { persistToBytes } from '../../testing/fake/fake-snapshot.ts';
 import { type TypedStateMachine, typed, typedFSM } from '../../typed.ts';
 
@@ -57,7 +59,7 @@ describe('without a declaration', () => {
     async (object) => {
       await expect(bytesOf([1, twoIndexes(object)])).rejects.toThrow(
         'item 1 of the snapshot cannot be encoded: byEmail["a@b"]: the same object as byID.u1 of this item. ' +
-          "If each place can be restored with its own copy, declare sharedObjects: 'copy'",
+          'Give each place its own copy of a constant. Leave an index out of the snapshot, and rebuild it',
       );
     },
   );
@@ -130,7 +132,8 @@ describe('without a declaration', () => {
     expect(raft.status().snapshotFailure?.detail).toContain('the same object as byID.u1');
     expect(raft.status().snapshotFailure?.code).toBe('ERR_INVALID_ARGUMENT');
     expect(logger.lines.map(({ message }) => message)).toContain('failed to take snapshot');
-    expect(error?.message).toContain("sharedObjects: 'copy'");
+    expect(error?.message).toMatch(/typed-state-machines.md#shared-objects$/);
+    expect(error?.message).not.toMatch(/'copy'|'keep'/);
   });
 });
 
@@ -154,12 +157,48 @@ describe.each([{}, KEEP])('with %o', (declared) => {
     );
   });
 
-  it('keeps a date within an item, and copies it between items', async () => {
+  it.each([false, true])('keeps a date that items share (generated: %s)', async (isGenerated) => {
+    const dates = [new Date(5), new Date(5), new Timestamp(1, 2), new Date(Number.NaN)];
+    // The first item has no date, and the others span several chunks.
+    const text = 'x'.repeat(50_000);
+    const items = [
+      text,
+      text,
+      ...[0, 1, 2].map((at) => ({ text, [`${at}`.repeat(at)]: at, dates: [...dates, ...dates] })),
+    ];
+    const snapshot = () => (isGenerated ? items.values().map((item) => item) : items);
+    const copies = await restored(await bytesOf([], { ...declared, snapshot }), declared);
+    expect(isDeepStrictEqual(copies.slice(0, 2), [text, text])).toBe(true);
+    const places = copies.slice(2).flatMap((item: { dates: Date[] }) => item.dates);
+    expect(places.map(String)).toEqual(new Array(6).fill(dates.map(String)).flat());
+    expect(places.map((date: Date) => places.indexOf(date))).toEqual(
+      new Array(6).fill([0, 1, 2, 3]).flat(),
+    );
+  });
+
+  it('writes no new tag for dates that no other item has', async () => {
+    const items = Array.from({ length: 9000 }, (_, at) => [at, new Date(5)]);
+    expect(Buffer.compare(await bytesOf(items, declared), await bytesOf(items, COPY))).toBe(0);
+  });
+
+  it('keeps the times of a generator that reuses one date', async () => {
+    const date = new Date();
+    const snapshot = () => [1, 2, 2, 1].values().map((ms) => [date.setTime(ms), date]);
+    const items = await restored(await bytesOf([], { ...declared, snapshot }), declared);
+    expect(items).toEqual([1, 2, 2, 1].map((ms) => [ms, new Date(ms)]));
+  });
+
+  it('copies a frozen date, which is a constant', async () => {
+    const never = Object.freeze(new Date(0));
+    const [[a, b], [c]] = await roundTrip([[never, never], [never]], declared);
+    expect([...new Set([a, b, c])]).toEqual([never, never, never]);
+  });
+
+  it('keeps a shared date through a parseItem that rebuilds the records', async () => {
     const date = new Date(5);
-    const items = [twoIndexes(date), [[], twoIndexes(date)]];
-    const [first, [, second]] = await roundTrip(items, declared);
-    expect([first, second]).toEqual([twoIndexes(date), twoIndexes(date)]);
-    expect([first, second].map(isShared)).toEqual([true, true]);
+    const parseItem = (value: unknown) => ({ at: Object(value).at });
+    const [a, b] = await roundTrip([{ at: date }, { at: date }], { ...declared, parseItem });
+    expect(a.at).toBe(b.at);
   });
 
   it('copies an empty frozen constant', async () => {
@@ -218,6 +257,55 @@ describe("with 'keep'", () => {
     const items = [twoIndexes(), twoIndexes(Object.freeze({ id: 1 }))];
     const copies = await roundTrip(items, { ...KEEP, immutableItems });
     expect(copies.map(isShared)).toEqual([true, true]);
+    expect(
+      copies.map(({ byID }: ReturnType<typeof twoIndexes>) => Object.isFrozen(byID.u1)),
+    ).toEqual([false, true]);
+  });
+
+  it('keeps a date that immutable items share', async () => {
+    const date = new Date(5);
+    const [[a], [b]] = await roundTrip([[date], [date]], { ...KEEP, immutableItems: true });
+    expect(a).toBe(b);
+  });
+
+  it.each([{}, { parseItem: (value: unknown) => value }])(
+    'freezes the parts of a shared constant that were frozen, with %o',
+    async (declared) => {
+      const date = new Date(1);
+      const guest = Object.freeze({
+        roles: Object.freeze(['read']),
+        none: Object.freeze([]),
+        cache: {},
+        date,
+      });
+      const [{ byID }, other] = await roundTrip([twoIndexes(guest), date], {
+        ...KEEP,
+        ...declared,
+      });
+      expect([byID.u1, ...Object.values(byID.u1)].map(Object.isFrozen)).toEqual([
+        true,
+        true,
+        true,
+        false,
+        false,
+      ]);
+      expect(byID.u1.date).toBe(other);
+    },
+  );
+
+  it('gives an indexed record a writable copy of a constant that only it holds', async () => {
+    const record = () => ({ roles: ['read'], none: [] });
+    const { roles, none } = record();
+    const frozen = { roles: Object.freeze(roles), none: Object.freeze(none) };
+    expect(await bytesOf([twoIndexes(frozen)], KEEP)).toEqual(
+      await bytesOf([twoIndexes(record())], KEEP),
+    );
+  });
+
+  it('fails the snapshot, not a later restore, if parseItem writes to a frozen object', async () => {
+    const parseItem = (value: unknown) => Object.assign(Object(value).byID.u1, { id: 2 }) && value;
+    const items = [twoIndexes(Object.freeze({ id: 1 }))];
+    await expect(bytesOf(items, { ...KEEP, parseItem })).rejects.toThrow('read only property');
   });
 
   it.each<[string, (value: unknown) => unknown]>([
@@ -256,6 +344,17 @@ describe.each([COPY, { immutableItems: true }])('with %o', (declared) => {
     const items = await roundTrip([item, item], declared);
     expect(items).toEqual([item, item]);
     expect(items.map(isShared)).toEqual([false, false]);
+  });
+
+  it('copies the frozen objects and dates of a snapshot that kept them', async () => {
+    const date = new Date(1);
+    const bytes = await bytesOf([twoIndexes(Object.freeze({ id: 1 })), date, date], KEEP);
+    const [indexes, a, b] = await restored(bytes, declared);
+    expect([isShared(indexes), Object.isFrozen(indexes.byID.u1), a === b]).toEqual([
+      false,
+      false,
+      false,
+    ]);
   });
 
   it('refuses a cycle', async () => {

@@ -62,8 +62,7 @@ async function snapshotItemByItem(machine: DurableMachine): Promise<FSMSnapshot>
         frames.add(item);
         await sink.write(frames.take());
       }
-      frames.end();
-      await sink.write(frames.take());
+      for (const chunk of frames.end()) await sink.write(chunk);
     },
     release: () => items.release?.(),
   };

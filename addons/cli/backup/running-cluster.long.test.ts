@@ -230,8 +230,7 @@ it('backs up replicas through a pipe and restores them only into a new cluster',
 it("counts a typed state machine's items in inspect, and exits with 1 on corruption", async () => {
   const frames = new FrameWriter(msgpackCodec);
   for (const item of [1, 2, 3]) frames.add(item);
-  frames.end();
-  const state = frames.take();
+  const [state = new Uint8Array()] = frames.end();
   const names = { version: 1, id: '2-7-1700000000000', index: 7, term: 2, size: state.length };
   const meta = Object({ ...names, peers: null, configuration: { servers: [] } });
   const info = { meta, cluster: 'a\u001Bb', time: new Date(0) };

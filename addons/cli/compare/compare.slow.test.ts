@@ -232,3 +232,20 @@ it.each([
   expect(await compareAfter('same')).toMatch(/^SAME/);
   expect(await compareAfter('differ')).toContain(word);
 });
+
+it.each([false, true])(
+  'finds no difference in shared dates and frozen constants (wrapped: %s)',
+  async (isWrapped) => {
+    const [date, frozen] = [new Date(5), Object.freeze(['read'])];
+    const shared = (id: string) =>
+      id === 'a' ? [date, frozen, frozen] : [new Date(5), ['read'], ['read']];
+    const cluster = await typedCluster(
+      (key, id) => (key === 'x' ? shared(id) : shared(id)[0]),
+      isWrapped,
+    );
+    const [leader] = await cluster.roles();
+    for (const key of ['x', 'y']) await cluster.server(leader).node.apply(key);
+    const compared = await quorate('compare', cluster.addresses[leader]);
+    expect(compared).toMatchObject({ code: 0, out: expect.stringMatching(/^SAME/) });
+  },
+);

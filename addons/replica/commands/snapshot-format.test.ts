@@ -1,10 +1,11 @@
+import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { TimeSlices } from '../../../raft/internal.ts';
 import { persistToBytes } from '../../../testing/fake/fake-snapshot.ts';
 import { backupState } from '../backup/backup-state.ts';
 import { ClusterClock } from '../time/cluster-clock.ts';
 import { MachineSet } from './machine-set.ts';
-import { captureSnapshot, SnapshotReader } from './snapshot-format.ts';
+import { captureSnapshot, SnapshotCopy, SnapshotReader } from './snapshot-format.ts';
 import type { StateMachine } from './state-machine.ts';
 
 const account = {};
@@ -57,4 +58,16 @@ it("copies stored shared objects for a machine that now declares 'copy'", async 
   const { value: item } = await reader.listFor(machineOf([], { sharedObjects: 'copy' })).next();
   expect(item).toEqual([{}, {}]);
   expect(item[0]).not.toBe(item[1]);
+});
+
+it('keeps frozen objects and shared dates through a backup and a staged copy', async () => {
+  const [date, frozen] = [new Date(1), Object.freeze([1])];
+  const machine = machineOf([[frozen, frozen, date], [date]], { sharedObjects: 'keep' });
+  const backup = new SnapshotReader(backupState(snapshotOf({ '': machine })));
+  await backup.header();
+  const copy = new SnapshotCopy();
+  await copy.addList(backup, machine, 3);
+  const staged = new SnapshotReader(Readable.from(copy.chunks));
+  const [[constant, , first], [second]] = Object(await Array.fromAsync(staged.listFor(machine)));
+  expect([Object.isFrozen(constant), first === second]).toEqual([true, true]);
 });

@@ -295,6 +295,35 @@ describe('library formats', () => {
     expect(self).toBe(restored[0]);
   });
 
+  it('writes frozen objects and the dates that items share as recorded', async ({ expect }) => {
+    const [date, guest] = [new Date(1000), Object.freeze({ roles: Object.freeze(['read']) })];
+    const items: unknown[] = [
+      [guest, guest],
+      [date],
+      'plain',
+      [guest.roles.length, new Date(1000), date],
+    ];
+    const both = Object.freeze([date]);
+    items.push([both, both]);
+    const restored: unknown[] = [];
+    const fsm = typedFSM<unknown, null, unknown>({
+      apply: () => null,
+      sharedObjects: 'keep',
+      snapshot: () => items,
+      async restore(all) {
+        for await (const one of all) restored.push(one);
+      },
+    });
+    const { raft, state, open } = await applyAndSnapshot(fsm);
+    await fsm.restore((await open()).reader);
+    await raft.shutdown();
+    await expectRecorded(expect, 'typed-notes', state[0], [formatBytes(state)]);
+    expect(restored).toStrictEqual(items);
+    const [[constant], [first], , [, other, second], [list]] = Object(restored);
+    expect([constant, constant.roles, list].map(Object.isFrozen)).toEqual([true, true, true]);
+    expect([other, second, list[0]].map((one) => one === first)).toEqual([false, true, true]);
+  });
+
   it('writes checkpoints in the recorded format', async ({ expect }) => {
     const { raft, state } = await applyAndSnapshot(newDurableFSM());
     await raft.shutdown();

@@ -60,3 +60,34 @@ it.each([
   const { applyAndSnapshot } = await startBuilding(5 * 2 ** 20, tags);
   expect(await applyAndSnapshot(1)).toEqual(failure);
 });
+
+it('builds from a snapshot with a frozen constant and a date that items share', async () => {
+  const roles = Object.freeze(['read']);
+  function newFSM() {
+    const rows: { end: Date; roles: unknown[] }[] = [];
+    const fsm = typedFSM({
+      sharedObjects: 'keep',
+      apply(end: Date) {
+        rows[0]?.end.setTime(end.getTime());
+        rows.push({ end, roles: [roles, roles] }, { end, roles: [] });
+        for (const row of rows.slice(0, -2)) row.roles = [];
+      },
+      snapshot: () => rows,
+      async restore(items: AsyncIterable<(typeof rows)[number]>) {
+        for await (const row of items) rows.push(row);
+      },
+    });
+    setSliceClock(fsm, { monotonicMs: () => 0, afterIO: (resume) => resume() });
+    return fsm;
+  }
+  const fsm = newFSM();
+  const build = (input: SnapshotBuild) => rebuildSnapshot(newFSM(), input);
+  const builder = { failure: null, codec: msgpackCodec, build, async close() {} };
+  declareCapabilities(fsm, { builder });
+  const { raft, time } = await startWithLeader(1, { fsm });
+  for (const ms of [1, 2, 3]) {
+    await time.result(typed(raft, fsm).apply(new Date(ms)));
+    await time.result(raft.snapshot());
+    expect(raft.status().snapshotWorkerFailure).toBeNull();
+  }
+});

@@ -1,0 +1,62 @@
+import { NoteTag, withNote } from './item-notes.ts';
+import { LargeWeakMap } from './large-weak-map.ts';
+
+/** Where a date first occurred, and its ID once it has occurred in another item. */
+interface FirstPlace {
+  position: number;
+  number: number;
+  timeMs: number;
+  id: number | null;
+}
+
+/**
+ * Finds the dates that several items of one list share. Every such item gets a note, including the
+ * first, so that a reader need not retain the other dates. Each item still holds the date's value,
+ * and so can be decoded alone.
+ */
+export class SharedDates {
+  /** True once there was a date. A later item may share it, so no item is final from then on. */
+  isPending = false;
+  readonly #firstPlaces = new LargeWeakMap<FirstPlace>();
+  /** The numbers of each item's note, by the item's position. */
+  readonly #notes: number[][] = [];
+  #position = 0;
+  #count = 0;
+
+  /** Call this for the first occurrence of a date in the current item, with its number there. */
+  add(date: object, number: number): void {
+    this.isPending = true;
+    const place = {
+      position: this.#position,
+      number,
+      timeMs: Date.prototype.getTime.call(date),
+      id: null,
+    };
+    const first = this.#firstPlaces.get(date);
+    if (first === undefined) this.#firstPlaces.add(date, place);
+    // A generator may reuse one date for different times.
+    else if (!Object.is(first.timeMs, place.timeMs)) Object.assign(first, place);
+    else {
+      first.id ??= this.#note(first, this.#count++);
+      this.#note(place, first.id);
+    }
+  }
+
+  /** Call this after each item. */
+  endItem(): void {
+    this.#position += 1;
+  }
+
+  /** Returns the final bytes of an item. Call this after the last one. */
+  amend(item: Uint8Array, position: number): Uint8Array {
+    const numbers = this.#notes[position];
+    return numbers === undefined ? item : withNote(NoteTag.SharedDates, numbers, item);
+  }
+
+  #note({ position, number }: FirstPlace, id: number): number {
+    const numbers = this.#notes[position];
+    if (numbers === undefined) this.#notes[position] = [number, id];
+    else numbers.push(number, id);
+    return id;
+  }
+}
