@@ -27,6 +27,8 @@ function mapKey(key: Uint8Array): string {
 export class InmemStore implements TailReplacingLogStore, RangeReadingLogStore, AtomicStableStore {
   /** @internal */
   readonly sharedRead: SharedRead = SHARED_READ;
+  /** @internal */
+  readonly lifetime = 'process';
   readonly #logs = new Map<number, Log>();
   readonly #values = new Map<string, Uint8Array>();
   readonly #numbers = new Map<string, number>();

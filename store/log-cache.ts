@@ -61,6 +61,8 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
   /** @internal */
   readonly measureSpace: LogStore['measureSpace'];
   /** @internal */
+  readonly lifetime: LogStore['lifetime'];
+  /** @internal */
   readonly sharedRead: SharedRead = SHARED_READ;
   readonly #store: LogStore;
   readonly #slots: (Log | undefined)[];
@@ -74,6 +76,7 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
     checkComponents({ store });
     this.#store = store;
     this.diskReport = store.diskReport;
+    this.lifetime = store.lifetime;
     this.measureSpace = store.measureSpace?.bind(store);
     this.#slots = new Array<Log | undefined>(capacity).fill(undefined);
     if (isTailReplacing(store)) {
