@@ -1,4 +1,4 @@
-import { LargeWeakMap } from './large-weak-map.ts';
+import { LargeMap } from './large-map.ts';
 
 /**
  * Remembers the objects of a generator's items without keeping them alive. The items may be copies
@@ -10,7 +10,7 @@ export class ReleasedObjects {
   item: unknown = null;
   position: number;
   /** The position of each object's item. */
-  readonly #positions = new LargeWeakMap<number>();
+  readonly #positions = new LargeMap<number>(true);
 
   constructor(owner: string | undefined, position: number) {
     this.owner = owner;

@@ -1,5 +1,5 @@
 import { NoteTag, withNote } from './item-notes.ts';
-import { LargeWeakMap } from './large-weak-map.ts';
+import { LargeMap } from './large-map.ts';
 
 /** Where a date first occurred, and its ID once it has occurred in another item. */
 interface FirstPlace {
@@ -17,11 +17,16 @@ interface FirstPlace {
 export class SharedDates {
   /** True once there was a date. A later item may share it, so no item is final from then on. */
   isPending = false;
-  readonly #firstPlaces = new LargeWeakMap<FirstPlace>();
+  readonly #firstPlaces: LargeMap<FirstPlace>;
   /** The numbers of each item's note, by the item's position. */
   readonly #notes: number[][] = [];
   #position = 0;
   #count = 0;
+
+  /** @param isGenerated true if the items may not fit into the heap together */
+  constructor(isGenerated: boolean) {
+    this.#firstPlaces = new LargeMap(isGenerated);
+  }
 
   /** Call this for the first occurrence of a date in the current item, with its number there. */
   add(date: object, number: number): void {
