@@ -27,7 +27,7 @@ it.for(['boltdb', 'wal'])(
     await append(' the backup');
 
     const ours = await startCluster([{ id: 'a', kind: 'ts', args: ['--cluster'] }]);
-    await ours.requestLeader('barrier');
+    await ours.requestLeader('barrier', {});
     const flags = ['--from-cluster', 'unknown', '--skip-save', '--yes'];
     await node(QUORATE, 'restore', file, ours.node('a').address, ...flags);
     expect((await ours.request('a', 'get', { key: 'k', mode: 'linear' })).value).toBe('before');
