@@ -8,7 +8,7 @@ import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { codeBlocks } from './code-blocks.ts';
 import { remapPortsAndPaths } from './terminals.ts';
 
-const PAGE = 'docs/operations/backup-and-restore.md';
+const PAGES = ['docs/replicas/backup-and-restore.md', 'docs/operations/backup-and-restore.md'];
 const NPX = 'npx() { shift 2; node node_modules/quorate/dist/bundle/addons/cli/main.js "$@"; }';
 const QUORATE = 'npx --no-install quorate';
 
@@ -46,9 +46,9 @@ async function run(script: string): Promise<string> {
 
 function documentedInvocation(subcommand: string): string {
   // The blocks inside numbered steps are indented.
-  const blocks = codeBlocks(PAGE, readText(PAGE).replace(/^ {3}/gm, ''));
+  const blocks = PAGES.flatMap((page) => codeBlocks(page, readText(page).replace(/^ {3}/gm, '')));
   const block = blocks.find(({ text }) => text.startsWith(`${QUORATE} ${subcommand} `))?.text;
-  if (block === undefined) throw new Error(`expected a block with "${subcommand}" in ${PAGE}`);
+  if (block === undefined) throw new Error(`expected a block with "${subcommand}" in ${PAGES}`);
   return block.replace('10.0.0.1:7400', '127.0.0.1:7432');
 }
 
@@ -102,7 +102,7 @@ it('documents every field that --json prints', async () => {
   const read = async (subcommand: string) => JSON.parse(await run(`cat ${subcommand}.json`));
   const [status, log, locks] = await Promise.all(['status', 'log', 'locks'].map(read));
   const fields = [status, status.servers[0], log, log.entries[0], locks].flatMap(Object.keys);
-  const page = readText('docs/reference/cli.md');
+  const page = readText('docs/reference/cli.md') + readText('docs/replicas/cli.md');
   expect(fields.filter((field) => !page.includes(`\`${field}\``))).toEqual([]);
 });
 

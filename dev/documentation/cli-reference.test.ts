@@ -3,7 +3,7 @@ import { Exit } from '../../addons/cli/terminal/exit.ts';
 import { quorate } from '../fixtures/admin/admin-cluster.ts';
 import { allPaths, readText } from '../lint/source-tree.ts';
 
-const page = readText('docs/reference/cli.md');
+const page = readText('docs/reference/cli.md') + readText('docs/replicas/cli.md');
 /** `--no-install` belongs to npx. */
 const FLAG = /--(?!no-install)[a-z][a-z-]+/g;
 
@@ -16,7 +16,7 @@ async function collectHelp(...path: string[]): Promise<[string, string][]> {
   return (await Promise.all(names.map((name) => collectHelp(...path, name)))).flat();
 }
 
-it('documents every CLI subcommand and flag in docs/reference/cli.md, and no unknown flags', async () => {
+it('documents every CLI subcommand and flag in the two CLI references, and no unknown flags', async () => {
   const helps = await collectHelp();
   const subcommands = helps.map(([subcommand]) => subcommand);
   expect(subcommands).toContain('members add');
@@ -44,11 +44,9 @@ it('has every stable subcommand and option, and the runbooks need no others', as
     .replaceAll('--dry-run=client', ''); // a flag of kubectl
   const isUsed = (name: string) =>
     new RegExp(`${name.startsWith('--') ? '' : 'quorate '}${name}(?![\\w-])`).test(runbooks);
-  // All but --json apply only to replicas or to serveCluster, which are experimental.
+  // All but --json apply only to serveCluster, which is experimental.
   expect([...names].filter((name) => !stable.has(name) && isUsed(name)).sort()).toEqual([
     '--json',
-    '--map',
-    '--tokens-above',
     'init',
     'members gone',
   ]);

@@ -28,7 +28,7 @@ async function startCluster() {
   return { all, leader, followers, survives };
 }
 
-describe('docs/operations/troubleshooting.md#a-blocked-event-loop', () => {
+describe('"A blocked event loop" on the two troubleshooting pages', () => {
   it('states how long a leader can stall before losing leadership', async () => {
     const { leader, survives } = await startCluster();
     expect(await survives([leader], 790)).toBe(true);

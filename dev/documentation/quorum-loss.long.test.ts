@@ -8,7 +8,6 @@ import { requestHTTP, startService, urlOf } from '../processes/cluster/http-serv
 import { killChildren } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { documentedProgram, onFreePorts, readCodeBlocks } from './page-service.ts';
-import { DISASTER_RECOVERY } from './runbook-commands.ts';
 
 const QUORATE = 'dist/bundle/addons/cli/main.js';
 const PROMPT = 'type their IDs';
@@ -29,6 +28,7 @@ async function runInTerminal(command: string, answer: string): Promise<string> {
   return stripVTControlCharacters(shown).replaceAll('\r', '');
 }
 
+const DISASTER_RECOVERY = 'docs/replicas/disaster-recovery.md';
 const withoutNumbers = (text: string): string => text.replaceAll(/\d+/g, '0').trim();
 
 it(`recovers replicas after losing two of three disks by following ${DISASTER_RECOVERY}`, async () => {

@@ -1,10 +1,11 @@
 import { expect, it } from 'vitest';
 import { allSources, isTest, readText } from '../lint/source-tree.ts';
 
-const runbooks = ['docs/operations/troubleshooting.md', 'docs/operations/disaster-recovery.md']
+const runbooks = ['operations', 'replicas']
+  .flatMap((folder) => [`docs/${folder}/troubleshooting.md`, `docs/${folder}/disaster-recovery.md`])
   .map(readText)
   .join('\n');
-const errors = readText('docs/reference/errors.md');
+const errors = readText('docs/reference/errors.md') + readText('docs/replicas/errors.md');
 const sources = allSources().filter(({ path }) => !isTest(path));
 const product = sources.filter(({ path }) =>
   /^(browser\.ts|(raft|internal|transport|store|snapshot|worker|observer|addons\/(admin|cli|cluster|replica))\/)/.test(
@@ -12,7 +13,7 @@ const product = sources.filter(({ path }) =>
   ),
 );
 
-it('lists exactly the defined error codes in docs/reference/errors.md', () => {
+it('lists exactly the defined error codes in the two error references', () => {
   const types = ['internal/raft-error.ts', 'addons/gossip/wire/errors.ts'].map(readText).join('');
   const ofTypes = types.match(/(?<=\| ')E\w+/g) ?? [];
   const known = [...ofTypes, 'ERR_ASSERTION', 'ERR_CHANNEL_CLOSED', 'ERR_MSGPACK'];

@@ -42,7 +42,7 @@ async function install(port: number) {
   );
   await writeFile(
     join(cwd, 'ecosystem.config.cjs'),
-    findCodeBlock('docs/operations/deployment.md', 'js', 'apps:'),
+    findCodeBlock('docs/replicas/deployment.md', 'js', 'apps:'),
   );
   await writeFile(
     join(cwd, 'replica.mjs'),
@@ -56,12 +56,12 @@ async function install(port: number) {
   onTestFinished(async () => void (await sh('pm2 kill')));
   const createCluster = async () => {
     await waitFor('a to ask for init', () => sh('pm2 logs a --nostream | grep "found no cluster"'));
-    await sh(findCodeBlock('docs/operations/deployment.md', 'sh', 'quorate init 127.0.0.1'));
+    await sh(findCodeBlock('docs/replicas/deployment.md', 'sh', 'quorate init 127.0.0.1'));
   };
   return { sh, createCluster, logOfPm2: () => readFile(join(env.PM2_HOME, 'pm2.log'), 'utf8') };
 }
 
-it('keeps two of three voters writable during the pm2 reload in docs/operations/deployment.md', async (context) => {
+it('keeps two of three voters writable during the pm2 reload in docs/replicas/deployment.md', async (context) => {
   needs(context, 'sh');
   const port = await findPorts(FIRST_PORT);
   const { sh, createCluster, logOfPm2 } = await install(port);
@@ -84,11 +84,11 @@ it('keeps two of three voters writable during the pm2 reload in docs/operations/
     return (await Promise.allSettled(writes)).filter(({ status }) => status === 'fulfilled').length;
   };
 
-  await sh(findCodeBlock('docs/operations/deployment.md', 'sh', 'pm2 start'));
+  await sh(findCodeBlock('docs/replicas/deployment.md', 'sh', 'pm2 start'));
   await createCluster();
   await waitFor('three servers', async () => (await writeToAll()) === 3);
   let isOver = false;
-  const reloaded = sh(findCodeBlock('docs/operations/deployment.md', 'sh', 'pm2 reload')).finally(
+  const reloaded = sh(findCodeBlock('docs/replicas/deployment.md', 'sh', 'pm2 reload')).finally(
     () => {
       isOver = true;
     },

@@ -40,6 +40,23 @@ export interface TLSCredentials {
 /**
  * Options for a {@link TLSStreamLayer}, `newTLSTransport` or a replica's `tls`. An unknown option,
  * such as `servername`, is an error.
+ *
+ * At startup and on renewal, a member checks that its peers would accept its certificate. It fails
+ * with `ERR_INVALID_CONFIG` if:
+ *
+ * - `key` does not belong to the first certificate in `cert`, or `ca` is truncated;
+ * - the certificate, its CA or the CA's CRL has expired;
+ * - the certificate is revoked, is not signed by `ca`, or does not match `serverName`;
+ * - TLS 1.3 does not support the type of its key;
+ * - the certificate or one of its CAs becomes valid more than 5 minutes from now (within that time,
+ *   it is accepted, but members cannot connect until it is valid);
+ * - the certificate or one of its CAs does not allow both server and client authentication, or the
+ *   certificate's key usage excludes digital signatures;
+ * - `serverName` is not set, and the certificate matches no host, such as a SPIFFE certificate
+ *   whose only name is a URI;
+ * - `allowedNames` returns a promise;
+ * - the certificate chain is too large for the handshake limit of 10 KiB; or
+ * - `crl` is set, but lacks a CRL from a CA in the certificate's chain.
  */
 export interface TLSOptions extends TLSCredentials {
   /**

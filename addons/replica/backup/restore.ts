@@ -98,7 +98,7 @@ export function notEmptyError(got: string): RaftError {
 
 /** Replaces `replica.raft.restore()`, which would roll back sessions and locks that are in use. */
 export function rejectLiveRestore(): Future<void> {
-  const advice = `create a new cluster with "${QUORATE} restore FILE DIR" (docs/operations/backup-and-restore.md#restore-replicas)`;
+  const advice = `create a new cluster with "${QUORATE} restore FILE DIR" (docs/replicas/backup-and-restore.md#restore-replicas)`;
   const text = `cannot restore into a running replica: ${advice}`;
   return rejectedFuture(new RaftError('ERR_INVALID_ARGUMENT', text));
 }

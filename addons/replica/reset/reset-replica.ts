@@ -83,7 +83,7 @@ async function openStreamLayer(tls: unknown): Promise<StreamLayer> {
  *
  * A reset is allowed only if the leader confirms that a majority has the data without this replica,
  * if the data is intact and its cluster never finished bootstrapping, or with `acceptDataLoss`. See
- * docs/operations/disaster-recovery.md#reset-a-replica-from-code.
+ * docs/replicas/disaster-recovery.md#reset-a-replica-from-code.
  *
  * A reset that the leader confirms also removes the member, so that the empty replica can join.
  * After any other reset, a replica that is still a voter waits until you remove it. Reset only the

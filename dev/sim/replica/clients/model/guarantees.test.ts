@@ -9,9 +9,9 @@ const cases = [...DATA_CASES, ...LOCK_CASES];
 const names = Object.keys(GUARANTEES).sort();
 
 describe('the replica model', () => {
-  it('checks exactly the guarantees listed in docs/concepts/guarantees.md', () => {
+  it('checks exactly the guarantees listed in docs/replicas/guarantees.md', () => {
     const page = readFileSync(
-      new URL('../../../../../docs/concepts/guarantees.md', import.meta.url),
+      new URL('../../../../../docs/replicas/guarantees.md', import.meta.url),
       'utf8',
     );
     const promised = Array.from(page.matchAll(/^- \*([a-z-]+)\*: /gm), ([, name]) => name);

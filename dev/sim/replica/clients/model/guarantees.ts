@@ -6,7 +6,7 @@ import * as map from './map-rules.ts';
 import * as reads from './read-rules.ts';
 import * as writes from './write-rules.ts';
 
-/** The guarantees defined in `docs/concepts/guarantees.md`. */
+/** The guarantees defined in `docs/replicas/guarantees.md`. */
 export const GUARANTEES = {
   'exactly-once': writes.exactlyOnce,
   'not-applied': writes.notApplied,
