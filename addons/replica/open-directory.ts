@@ -35,7 +35,7 @@ export async function openDirectory(
   data: string,
   logger: Logger | null = null,
   skipPageChecks = false,
-): Promise<Required<ReplicaStore>> {
+): Promise<Omit<Required<ReplicaStore>, 'lifetime'>> {
   // Check before creating the store, so that nothing is written to a Go server's directory.
   await assertNoGoStoreFiles(data, 'usual-names');
   const openLog = () => newWALStore({ path: storePath(data), skipPageChecks });

@@ -47,6 +47,8 @@ const REJECTION_CODES = new Set([
   'ERR_SNAPSHOT_SIZE_MISMATCH',
   'ERR_SNAPSHOT',
   'ERR_FSM_RESTORE',
+  'ERR_NO_SPACE',
+  'ERR_INVALID_CONFIG',
 ]);
 
 /** What was uploaded: the version, index and size of the snapshot, and its CRC-32. */
@@ -180,6 +182,8 @@ export function restoreHandlers(target: AdminTarget, slot: StreamSlot): Handler[
     createHandler(OPEN_UPLOAD, async ({ stream, clusterID }, caller) => {
       assertClusterID(target.status(), clusterID);
       await slot.open(stream, caller.name, () => openUpload(target));
+      // A restore that cannot commit never ends, and would hold the slot against the next one.
+      void caller.disconnected.then(() => slot.end(stream));
       return null;
     }),
     createHandler(WRITE_UPLOAD, ({ stream, bytes }) =>

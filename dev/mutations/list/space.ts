@@ -41,9 +41,9 @@ export const spaceMutants: readonly Mutant[] = [
   {
     name: 'full-server-stays-full',
     title: 'writes do not resume once there is room',
-    file: 'raft/runtime/space/space-keeper.ts',
-    find: 'if (isFull === this.#isFull) return;',
-    replace: 'if (this.#isFull || !isFull) return;',
+    file: 'raft/runtime/space/full-state.ts',
+    find: "level !== 'ample'",
+    replace: 'true',
     search: 'smallDisks',
     test: 'raft/test/space/full-disk.slow.test.ts',
   },
@@ -59,7 +59,7 @@ export const spaceMutants: readonly Mutant[] = [
   {
     name: 'trailing-logs-ignore-room',
     title: 'old entries fill the disk, so that a small state causes refusals',
-    file: 'raft/runtime/space/space-rules.ts',
+    file: 'raft/runtime/space/retention-rules.ts',
     find: 'trailingBytes: policy.limitsTrailing',
     replace: 'trailingBytes: false',
     search: 'smallDisks',

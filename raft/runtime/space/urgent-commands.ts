@@ -1,8 +1,8 @@
 import type { Proposal } from '../../core/input.ts';
 import { LogType } from '../../ports/log.ts';
 
-/** A follower holds entries back once they exceed its room by this share of its reserve. */
-export const OVERDRAFT_SHARE = 1 / 8;
+/** Urgent commands may exceed the room by this share of the reserve. A follower allows for that. */
+export const URGENT_SHARE = 1 / 8;
 
 /** A proposal in a leader's queue. Later ones have a higher `sequence`. */
 export type Queued = Proposal & { readonly sequence: number };
@@ -11,8 +11,8 @@ export type Queued = Proposal & { readonly sequence: number };
  * Lets an urgent command exceed the room instead of waiting for a snapshot. The commands ahead of it
  * go too, because a caller relies on their order.
  */
-export class Overdraft {
-  /** See `NodeAccess.hurry`. */
+export class UrgentCommands {
+  /** See `NodeAccess.setUrgent`. */
   isUrgent: ((command: Uint8Array) => boolean) | null = null;
   /** The bytes that were let through since there last was room. */
   #usedBytes = 0;
@@ -21,7 +21,7 @@ export class Overdraft {
   #urgent = -1;
 
   /** Call this when there is room again. */
-  repay(): void {
+  reset(): void {
     this.#usedBytes = 0;
   }
 
@@ -36,7 +36,7 @@ export class Overdraft {
       if (type === LogType.LogCommand && data !== null && isUrgent(data)) this.#urgent = sequence;
     }
     if (first.sequence > this.#urgent) return false;
-    if (this.#usedBytes + sizeBytes > OVERDRAFT_SHARE * reserveBytes) return false;
+    if (this.#usedBytes + sizeBytes > URGENT_SHARE * reserveBytes) return false;
     this.#usedBytes += sizeBytes;
     return true;
   }

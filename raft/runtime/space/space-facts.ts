@@ -1,0 +1,44 @@
+import type { LogSpace, SnapshotSpace } from '../../ports/space.ts';
+import type { SpacePolicy } from '../shared/space-policy.ts';
+
+/** What the rules know about a server. */
+export interface SpaceFacts {
+  readonly policy: SpacePolicy;
+  /** `null` if the space is unknown, which leaves only the rules that need no disk. */
+  readonly log: LogSpace | null;
+  readonly snapshots: SnapshotSpace | null;
+  /** Bytes of entries that the measurement does not include. */
+  readonly grownBytes: number;
+  /** The size of the newest snapshot. */
+  readonly snapshotBytes: number;
+  /** A size that the last snapshot exceeded when it ran out of space; 0 if it did not. */
+  readonly unfitBytes: number;
+  /** Bytes of the applied entries after the newest snapshot. */
+  readonly appliedBytes: number;
+  readonly unappliedBytes: number;
+  /**
+   * The commands that were applied since the newest snapshot. `routine` ones cannot have deleted
+   * data, and `tried` ones were all in a snapshot that failed.
+   */
+  readonly unsaved: 'none' | 'routine' | 'tried' | 'untried';
+  /** True while a snapshot is written, which needs its space now. */
+  readonly isWriting: boolean;
+  /** True while snapshots keep failing for another reason than space. */
+  readonly isFailing: boolean;
+  /** Whether the log behind the newest snapshot can shrink now, or only with another snapshot. */
+  readonly oldEntries: 'trimmable' | 'kept' | 'none';
+  /** `SpacePlan.affordableBytes` at the last compaction; `null` before the first. */
+  readonly affordedBytes: number | null;
+  readonly isFull: boolean;
+}
+
+/** The size of the entries that a compaction keeps on a large disk. */
+export function budgetOf({ policy, snapshotBytes }: SpaceFacts): number {
+  return Math.max(policy.maxLogBytes, snapshotBytes);
+}
+
+/** What a log that never shrinks once takes is lost to the snapshots, so it is kept this small. */
+export function fileShareOf({ log, snapshots }: SpaceFacts): number {
+  const isShared = log?.neverShrinks && log.device === snapshots?.device;
+  return isShared ? log.totalBytes / 16 : Number.POSITIVE_INFINITY;
+}
