@@ -240,6 +240,32 @@ describe(`the playground in ${BROWSER}`, () => {
       .toEqual(['on', 'off', 'on', 'off', 'on', 'off', 'cut', 'join']);
   });
 
+  it('adds each server once, however quickly the clicks arrive', async () => {
+    await using profile = await newProfile();
+    const page = await open(profile);
+    // All clicks precede the next frame, and only two servers are left to add.
+    await page.$eval('.actions.cluster button:last-child', (button) => {
+      for (const _ of [1, 2, 3]) button.dispatchEvent(new MouseEvent('click', { bubbles: true }));
+    });
+    await page.waitForSelector('[data-server=n6]');
+    await click(page, 'header ::-p-text(Copy link)');
+    expect(page.url().match(/(?<=add\.)n\d/g)).toEqual(['n6', 'n7']);
+  });
+
+  it("explains a no-op that is not a leader's first entry", async () => {
+    await using profile = await newProfile();
+    const page = await open(profile);
+    await page.evaluate(`location.hash = 'seed=11&at=2000&steps=1000.wipe.n3'`);
+    await page.waitForFunction(() => document.querySelector('output')?.textContent === '2.000 s');
+    const terms = await page.$$eval('.logs tbody tr:first-child [title*=LogNoop]', (entries) =>
+      entries.map((entry) => entry.getAttribute('title')?.match(/term \d+/)?.[0]),
+    );
+    expect(new Set(terms).size).toBeLessThan(terms.length);
+    expect(await read(page, '.legend dd')).toContain(
+      'No-op: a leader’s own entry, with no command.',
+    );
+  });
+
   it('removes a stopped server', async () => {
     await using profile = await newProfile();
     const page = await open(profile);

@@ -109,20 +109,19 @@ function ServerActions({ player, server, frame, onDeselect }: ServerActionsProps
 }
 
 function ClusterActions({ player, frame }: Pick<ActionsProps, 'player' | 'frame'>): JSX.Element {
-  const act = (action: Action) => () => void player.act(action);
-  const spare = frame.servers.find(({ status }) => status === 'absent');
+  const hasSpare = frame.servers.some(({ status }) => status === 'absent');
   const isOn = player.session.isWriting;
   return (
     <fieldset class="actions cluster">
       <legend class="hidden">The cluster</legend>
-      <button type="button" onClick={act({ do: 'write', server: null })}>
+      <button type="button" onClick={() => void player.act({ do: 'write', server: null })}>
         Write a value
       </button>
       <button type="button" aria-pressed={isOn} onClick={() => void player.toggleWrites()}>
         Client writes: {isOn ? 'on' : 'off'}
       </button>
-      {spare !== undefined && (
-        <button type="button" onClick={act({ do: 'add', server: spare.id })}>
+      {hasSpare && (
+        <button type="button" onClick={() => void player.addServer()}>
           Add a server
         </button>
       )}

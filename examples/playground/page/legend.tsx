@@ -16,7 +16,7 @@ export function Legend(): JSX.Element {
       <dt>
         <span class="entry committed">⚑</span>
       </dt>
-      <dd>No-op: a leader’s first entry in its term.</dd>
+      <dd>No-op: a leader’s own entry, with no command.</dd>
       <dt>
         <span class="entry committed">±</span>
       </dt>

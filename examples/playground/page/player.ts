@@ -134,12 +134,20 @@ export class Player {
   }
 
   /** Performs an action. Exits any lesson, since the run would no longer match its text. */
-  async act(action: Action | (() => Action)): Promise<void> {
+  async act(action: Action | (() => Action | null)): Promise<void> {
     if (this.trace !== null) return;
     this.problem = '';
     this.leaveLesson();
     await this.session.act(action);
     this.isPlaying = true;
+  }
+
+  /** Adds the first server that is not in the cluster, if there is one. */
+  addServer(): Promise<void> {
+    return this.act(() => {
+      const spare = this.session.frame.servers.find(({ status }) => status === 'absent');
+      return spare === undefined ? null : { do: 'add', server: spare.id };
+    });
   }
 
   /** Starts or stops periodic writes. */

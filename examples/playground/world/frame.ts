@@ -11,7 +11,7 @@ export type Role = 'follower' | 'candidate' | 'leader';
 export interface Entry {
   readonly index: number;
   readonly term: number;
-  /** A client command, a new leader's no-op, or a configuration entry. */
+  /** A client command, a leader's no-op, or a configuration entry. */
   readonly kind: 'letter' | 'noop' | 'configuration';
   /** The letter written; empty for other kinds. */
   readonly text: string;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Step } from './action.ts';
+import type { Action, Step } from './action.ts';
 import { type Frame, leaderOf, partitionsOf } from './frame.ts';
 import { formatLink, parseLink } from './link.ts';
 import { Session } from './session.ts';
@@ -29,6 +29,20 @@ it('elects a new leader in the majority partition when the leader is isolated', 
   await session.seek(SETTLED_MS + 700);
   expect(leaderOf(session.frame)?.id).not.toBe(leader);
   expect(events(session).join('\n')).toContain(`${leader} steps down.`);
+});
+
+it.each<Action>([
+  { do: 'stop', server: 'n1' },
+  { do: 'pause', server: 'n1' },
+  { do: 'wipe', server: 'n1' },
+  { do: 'part', servers: ['n1'] },
+])('performs $do once if it arrives twice at the same instant', async (action) => {
+  const { session } = await settled();
+  await Promise.all([session.act(action), session.act({ ...action })]);
+  expect(session.plan.steps).toHaveLength(1);
+  await session.seek(SETTLED_MS + 1);
+  await session.act(action);
+  expect(session.plan.steps).toHaveLength(2);
 });
 
 it('rewinds and resumes without replaying the run', async () => {

@@ -9,6 +9,16 @@ import { Run } from './run.ts';
 const MAX_STEP_MS = 200;
 
 /**
+ * True if `action` has just been performed, as when both clicks of a double-click arrive before the
+ * button changes. A client's requests always count.
+ */
+function isRepeated(action: Action, { steps, nowMs }: Run): boolean {
+  if (action.do === 'write' || action.do === 'read') return false;
+  const last = steps.at(-1);
+  return last?.atMs === nowMs && JSON.stringify(last.action) === JSON.stringify(action);
+}
+
+/**
  * A seekable run. Rewinding plays back the recording. Acting after a rewind forks a new run that is
  * identical up to that point.
  */
@@ -124,7 +134,7 @@ export class Session implements Playback {
    *
    * @param action or a function that chooses it once the earlier actions have been performed
    */
-  act(action: Action | (() => Action)): Promise<void> {
+  act(action: Action | (() => Action | null)): Promise<void> {
     return this.#enqueue(async () => {
       const atMs = Math.ceil(this.positionMs);
       if (atMs < this.#run.nowMs) {
@@ -135,7 +145,8 @@ export class Session implements Playback {
       }
       this.#planned = [];
       this.#wantedMs = this.#run.nowMs;
-      this.#run.act(typeof action === 'function' ? action() : action);
+      const chosen = typeof action === 'function' ? action() : action;
+      if (chosen !== null && !isRepeated(chosen, this.#run)) this.#run.act(chosen);
     });
   }
 
