@@ -43,10 +43,9 @@ async function startCluster() {
   return servers;
 }
 
-function startDashboard(address: string): Promise<string> {
-  const stop = new AbortController();
+function startDashboard(address: string, port = 0, stop = new AbortController()): Promise<string> {
   return new Promise((onListening, reject) => {
-    const options = { address, port: 0, allowsChanges: true, signal: stop.signal, onListening };
+    const options = { address, port, allowsChanges: true, signal: stop.signal, onListening };
     const ended = Connection.use({}, (connection) => runDashboard(connection, options));
     ended.catch(reject);
     onTestFinished(() => {
@@ -214,6 +213,42 @@ describe(`the dashboard in ${BROWSER}`, () => {
       })`);
       expect.soft(ratio, `pixel ratio ${deviceScaleFactor}`).toBeCloseTo(1, 1);
     }
+  });
+
+  it('asks an open tab for the new link after a restart, and then recovers', async () => {
+    await using profile = await newProfile();
+    const address = (await startCluster())[0]?.address ?? '';
+    const stop = new AbortController();
+    const { page } = await profile.openURL(await startDashboard(address, 0, stop));
+    await expectText(page, '.diagnosis strong').toBe('HEALTHY');
+    stop.abort();
+    await expectText(page, '.alarm').toContain('is not responding');
+    const url = await startDashboard(address, Number(new URL(page.url()).port));
+    await expectText(page, '.alarm').toContain('Open the full link');
+    expect(await page.title()).toContain('NO DATA');
+    // The links differ only in the fragment, so the browser does not load the page again.
+    await page.evaluate(`location.href = ${JSON.stringify(url)}`);
+    await page.waitForSelector('main:not(.stale)');
+    await expectText(page, '.alarm').toBe('');
+    await expectText(page, '.chart:first-child b').toMatch(/^\d+$/);
+  });
+
+  it('shows a lone write as a dot, and no commit latency while the cluster is idle', async () => {
+    await using profile = await newProfile();
+    const servers = await startCluster();
+    const { page } = await profile.openURL(await startDashboard(servers[0]?.address ?? ''));
+    await expectText(page, '.chart:first-child b').toBe('0');
+    await page.evaluate(`{
+      const { arc } = Path2D.prototype;
+      Path2D.prototype.arc = function (...args) {
+        window.hasDrawnDot = true;
+        arc.apply(this, args);
+      };
+    }`);
+    const leader = servers.find(({ id, replica }) => replica.raft?.leaderWithID().id === id);
+    await leader?.replica.raft?.barrier(0);
+    await page.waitForFunction('window.hasDrawnDot');
+    await expectText(page, '.chart:nth-child(2) b').toBe('–');
   });
 
   it('stays DOWN when the last server stops', async () => {

@@ -22,4 +22,13 @@ describe('History', () => {
     const rates = history.after(0).map(({ writesPerSecond }) => writesPerSecond);
     expect(rates).toEqual([null, 30, null, null, null]);
   });
+
+  it('records a commit latency only if entries were committed since the last sample', () => {
+    const history = new History();
+    for (const [i, commitIndex] of [100, 160, 160, 160, 161].entries()) {
+      history.add({ ...empty, timeMs: 1000 * i, commitIndex, commitLatencyMs: 7 });
+    }
+    const latencies = history.after(0).map(({ commitLatencyMs }) => commitLatencyMs);
+    expect(latencies).toEqual([null, 7, null, null, 7]);
+  });
 });

@@ -21,13 +21,15 @@ export class History {
 
   add(diagnosis: Diagnosis): void {
     const { timeMs, leader, term, commitLatencyMs } = diagnosis;
+    const rate = writesPerSecond(this.#last, diagnosis);
     this.#samples.push({
       serial: (this.#samples.at(-1)?.serial ?? 0) + 1,
       timeMs,
       leader,
       term,
-      writesPerSecond: writesPerSecond(this.#last, diagnosis),
-      commitLatencyMs,
+      writesPerSecond: rate,
+      // A leader reports its last latency for as long as it commits nothing.
+      commitLatencyMs: rate !== null && rate > 0 ? commitLatencyMs : null,
       servers: diagnosis.servers.map((row) => ({
         id: row.id,
         isWorking: row.isWorking,

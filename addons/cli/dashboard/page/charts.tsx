@@ -26,6 +26,13 @@ function formatMs(valueMs: number): string {
   return `${valueMs < 10 ? valueMs.toFixed(1) : humanizeCount(valueMs)} ms`;
 }
 
+/** Returns the positions of the values between two gaps, which a line cannot show. */
+function lonePoints({ data }: UPlot, series: number): number[] {
+  const values = Array.from(data[series] ?? []);
+  const has = (at: number): boolean => typeof values[at] === 'number';
+  return [...values.keys()].filter((at) => has(at) && !has(at - 1) && !has(at + 1));
+}
+
 function optionsFor(lines: readonly Line[], box: HTMLElement): UPlot.Options {
   // Read on every draw, so the chart follows switches between light and dark mode.
   const color = (name: string) => () => getComputedStyle(box).getPropertyValue(name);
@@ -59,7 +66,11 @@ function optionsFor(lines: readonly Line[], box: HTMLElement): UPlot.Options {
     ],
     series: [
       {},
-      ...lines.map((line) => ({ stroke: color(line.color), width: 2, points: { show: false } })),
+      ...lines.map((line) => ({
+        stroke: color(line.color),
+        width: 2,
+        points: { show: false, filter: lonePoints, size: 4, fill: color(line.color) },
+      })),
     ],
   };
 }

@@ -2,6 +2,7 @@ import type { JSX, RefObject } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../../internal/text.ts';
 import type { Diagnosis, ServerRow } from '../../../admin/diagnosis/diagnosis-types.ts';
+import { offersFor } from '../offers.ts';
 import type { Change } from '../view.ts';
 import { Confirmation, LABELS } from './confirmation.tsx';
 import { colorOf } from './shown.ts';
@@ -28,14 +29,6 @@ const COLUMNS: Record<string, (row: ServerRow, diagnosis: Diagnosis) => string> 
       endMs > timeMs ? humanizeDuration(endMs - timeMs) : 'EXPIRED',
     ),
 };
-
-function kindsFor(row: ServerRow, { leader }: Diagnosis): Change['kind'][] {
-  const kinds: Change['kind'][] = [];
-  if (row.isWorking && row.isVoter && leader !== '' && leader !== row.id) kinds.push('transfer');
-  if (row.isWorking) kinds.push('snapshot');
-  if (!row.isWorking && leader !== '') kinds.push('remove');
-  return kinds;
-}
 
 /** Focuses the heading when the focus would be lost, because a change has removed its button. */
 function useFallbackFocus(): RefObject<HTMLHeadingElement | null> {
@@ -65,7 +58,7 @@ export function Members({ diagnosis, ids, allowsChanges }: Props): JSX.Element {
     diagnosis.servers.some((row) => cell(row, diagnosis) !== '–'),
   );
   const buttonsOf = (row: ServerRow): JSX.Element[] =>
-    kindsFor(row, diagnosis).map((kind) => (
+    offersFor(row, diagnosis).map((kind) => (
       <button
         type="button"
         key={kind}
