@@ -22,9 +22,28 @@ export const RUNBOOKS = Object.freeze({
   quorumLoss: 'docs/operations/disaster-recovery.md#recovering-from-quorum-loss',
   reset: 'docs/operations/disaster-recovery.md#reset-a-server',
   resetRefused: 'docs/operations/disaster-recovery.md#if-the-reset-is-refused',
-  restoreReplicas: 'docs/replicas/backup-and-restore.md#restore-replicas',
   serverMismatch: 'docs/operations/troubleshooting.md#server-id-mismatch',
   snapshotWorker: 'docs/operations/troubleshooting.md#the-snapshot-worker-has-failed',
   stalledDisk: 'docs/operations/troubleshooting.md#a-disk-is-stalled',
   unrestorableSnapshot: 'docs/operations/troubleshooting.md#a-snapshot-cannot-be-restored',
 });
+
+/** The sections for replicas, which have their own version of some procedures. */
+export const REPLICA_RUNBOOKS = Object.freeze({
+  ...RUNBOOKS,
+  allDataLost: 'docs/replicas/disaster-recovery.md#all-data-is-gone',
+  clusterMismatch: 'docs/replicas/troubleshooting.md#cluster-id-mismatch',
+  copiedVolumes: 'docs/replicas/backup-and-restore.md#start-replicas-from-copied-volumes',
+  lostDisk: 'docs/replicas/disaster-recovery.md#a-disk-is-lost',
+  quorumLoss: 'docs/replicas/disaster-recovery.md#recovering-from-quorum-loss',
+  reset: 'docs/replicas/disaster-recovery.md#reset-a-replica',
+  restore: 'docs/replicas/backup-and-restore.md#restore-replicas',
+});
+
+/**
+ * Returns the sections for a kind of server. One of unknown kind gets the general pages, which link
+ * to those for replicas.
+ */
+export function runbooksFor(isReplica = false): Record<keyof typeof RUNBOOKS, string> {
+  return isReplica ? REPLICA_RUNBOOKS : RUNBOOKS;
+}

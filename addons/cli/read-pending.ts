@@ -1,7 +1,7 @@
 import { QUORATE } from '../../internal/text.ts';
 import { RECOVERY } from '../../raft/internal.ts';
 import type { Advice } from '../admin/diagnosis/diagnosis-types.ts';
-import { RUNBOOKS } from '../admin/runbooks.ts';
+import { REPLICA_RUNBOOKS } from '../admin/runbooks.ts';
 import type { DataPaths } from '../admin/stored/data-paths.ts';
 import { listSnapshots } from '../admin/stored/read-snapshots.ts';
 import { readStoredRecord } from '../admin/stored/read-store.ts';
@@ -21,7 +21,7 @@ export const UNFINISHED_RESTORE: Pending = {
 const RESTORE: Pending = {
   what: 'A restore is pending in this directory: the next start creates a new cluster from the backup.',
   advice: [
-    `if the old cluster is gone, continue with ${RUNBOOKS.restoreReplicas}`,
+    `if the old cluster is gone, continue with ${REPLICA_RUNBOOKS.restore}`,
     `if the old cluster works, discard the backup so this replica can join: ${QUORATE} reset DIR`,
   ],
 };

@@ -1,6 +1,6 @@
 import { hasCode, NEW_ID_HINT } from '../../../raft/internal.ts';
 import type { Advice } from '../diagnosis/diagnosis-types.ts';
-import { RUNBOOKS } from '../runbooks.ts';
+import { runbooksFor } from '../runbooks.ts';
 
 /** The operator action that a finding requires. */
 export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release' | 'none';
@@ -34,23 +34,24 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
  * @param isReplica false if unknown: a corrupt replica store can look like a Raft node's
  */
 export function remedyAdvice(remedy: Remedy, isReplica: boolean): Advice[] {
+  const runbooks = runbooksFor(isReplica);
   const reset = [
-    `Otherwise, reset this server: follow ${RUNBOOKS.reset}.`,
+    `Otherwise, reset this server: follow ${runbooks.reset}.`,
     ...(isReplica ? [] : [`${NEW_ID_HINT}.`]),
   ];
   const details: Record<Remedy, Advice[]> = {
     'replace-node': [
-      `If this is the only voter, follow ${RUNBOOKS.onlyVoter}.`,
-      `If the other intact voters are not a majority, as in a cluster of two, follow ${RUNBOOKS.quorumLoss}.`,
+      `If this is the only voter, follow ${runbooks.onlyVoter}.`,
+      `If the other intact voters are not a majority, as in a cluster of two, follow ${runbooks.quorumLoss}.`,
       ...reset,
     ],
     'drop-snapshot': [
-      `If the other intact voters are not a majority, follow ${RUNBOOKS.corruptSnapshot}.`,
+      `If the other intact voters are not a majority, follow ${runbooks.corruptSnapshot}.`,
       ...reset,
     ],
     none: [],
     'newer-release': [
-      `Only if no newer release has ever run here, treat the version field as corrupt. See ${RUNBOOKS.newerRelease}.`,
+      `Only if no newer release has ever run here, treat the version field as corrupt. See ${runbooks.newerRelease}.`,
     ],
   };
   return [REMEDIES[remedy], ...details[remedy]];

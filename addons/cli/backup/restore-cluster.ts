@@ -10,7 +10,7 @@ import { readArchiveFile } from '../../admin/archive/archive-file.ts';
 import { statusesOf } from '../../admin/diagnosis/status-responses.ts';
 import { IS_UNUSED, OPEN_UPLOAD, RESTORE, WRITE_UPLOAD } from '../../admin/requests/restore.ts';
 import { rechunk, STREAM_EXPIRY_MS } from '../../admin/requests/stream-slot.ts';
-import { RUNBOOKS } from '../../admin/runbooks.ts';
+import { REPLICA_RUNBOOKS } from '../../admin/runbooks.ts';
 import type { Connection } from '../connection.ts';
 import { survey } from '../survey.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
@@ -32,7 +32,7 @@ function adviceForReplicas(clusterID: string): string {
   return `These are replicas: restoring them creates a new cluster.
 current cluster ID: ${printable(clusterID) || 'unknown'}
 do: check the backup before you stop any replica: ${QUORATE} inspect FILE
-do: follow ${RUNBOOKS.restoreReplicas}`;
+do: follow ${REPLICA_RUNBOOKS.restore}`;
 }
 
 /** Flags for restoring into a running cluster. */

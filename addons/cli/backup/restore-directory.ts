@@ -2,12 +2,12 @@ import { printable, QUORATE } from '../../../internal/text.ts';
 import { hasCode } from '../../../raft/internal.ts';
 import { readArchiveFile } from '../../admin/archive/archive-file.ts';
 import { labelAdvice } from '../../admin/diagnosis/advice.ts';
-import { RUNBOOKS } from '../../admin/runbooks.ts';
+import { REPLICA_RUNBOOKS } from '../../admin/runbooks.ts';
 import { restoreReplica } from '../../replica/backup/restore-replica.ts';
 import { refusal } from '../terminal/exit.ts';
 import { inspect } from './inspect.ts';
 
-const NEXT_STEP = `never start another replica on its old data. Continue with ${RUNBOOKS.restoreReplicas}`;
+const NEXT_STEP = `never start another replica on its old data. Continue with ${REPLICA_RUNBOOKS.restore}`;
 
 /**
  * Verifies a replica backup and stages it in the empty `directory` for the next start. Throws a

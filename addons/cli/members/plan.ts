@@ -3,7 +3,7 @@ import { escapeName, QUORATE } from '../../../internal/text.ts';
 import { asError, NEW_ID_HINT, nextConfiguration } from '../../../raft/internal.ts';
 import { addVoterAdvice, waitAdvice } from '../../admin/diagnosis/advice.ts';
 import type { MemberChange } from '../../admin/requests/members.ts';
-import { RUNBOOKS } from '../../admin/runbooks.ts';
+import { runbooksFor } from '../../admin/runbooks.ts';
 import { refusal } from '../terminal/exit.ts';
 import { formatTable } from '../terminal/format.ts';
 import { formatTolerance, isVoter, memberOf, toleranceOf, type View } from './view.ts';
@@ -47,7 +47,7 @@ function membersAfter(
     throw refusal(
       asError(error).message,
       holder &&
-        `if ${id} replaces ${holder.id}, remove ${holder.id} first: see ${RUNBOOKS.lostDisk}`,
+        `if ${id} replaces ${holder.id}, remove ${holder.id} first: see ${runbooksFor(leader.isReplica).lostDisk}`,
     );
   }
 }

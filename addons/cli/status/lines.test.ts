@@ -28,7 +28,11 @@ const IMAGE_SCENARIOS: StatusOverrides[] = [
     b: { applyMs: 300, fsmIndex: LAST - 496, certificateExpiryMs: NOW_MS + 6 * DAY_MS },
     c: CONNECTION_REFUSED,
   },
-  { a: LEADERLESS, b: { ...NO_DATA, diskFreeBytes: 44e9 }, c: CONNECTION_REFUSED },
+  {
+    a: LEADERLESS,
+    b: { ...NO_DATA, isReplica: false, diskFreeBytes: 44e9 },
+    c: CONNECTION_REFUSED,
+  },
 ];
 
 /** Renames the fixture's servers a, b and c to node1, node2 and node3. */
@@ -42,10 +46,14 @@ function withDemoNames({ healthChecks, ...rest }: DiagnosisInput): DiagnosisInpu
 
 // Regenerate with `npx vitest run addons/cli/status/lines.test.ts -u`.
 it('matches the status image in the docs', async () => {
+  const all = { isReplica: false };
   const lines = IMAGE_SCENARIOS.flatMap((changes) => [
     '',
     '$ npx --no-install quorate status 10.0.0.1:7400',
-    ...statusLines(diagnoseCluster(withDemoNames(clusterFixture(changes))), withEscapes),
+    ...statusLines(
+      diagnoseCluster(withDemoNames(clusterFixture({ ...changes, all }))),
+      withEscapes,
+    ),
   ]);
   const image = renderTerminalSVG(lines.slice(1));
   await expect(image).toMatchFileSnapshot('../../../docs/images/status.svg');

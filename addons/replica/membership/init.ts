@@ -2,7 +2,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { cliCommand } from '../../../internal/shell-command.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { hasCause, hasCode } from '../../../raft/internal.ts';
-import { RUNBOOKS } from '../../admin/runbooks.ts';
+import { REPLICA_RUNBOOKS } from '../../admin/runbooks.ts';
 import type { GossipView } from './gossip-view.ts';
 import { type Introductions, membersIn, respondersIn } from './introduction.ts';
 import type { PhaseSettings } from './phase-types.ts';
@@ -83,7 +83,7 @@ function describeRememberedMembers({ responses, gossip }: Round): string | null 
   if (names.length === 0) return null;
   return (
     `gossip remembers the members ${names.sort().join(', ')}. Start them. If they are ` +
-    `permanently lost, stop all replicas, and follow ${RUNBOOKS.allDataLost}`
+    `permanently lost, stop all replicas, and follow ${REPLICA_RUNBOOKS.allDataLost}`
   );
 }
 
