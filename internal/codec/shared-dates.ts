@@ -3,9 +3,9 @@ import { LargeMap } from './large-map.ts';
 
 /** Where a date first occurred, and its ID once it has occurred in another item. */
 interface FirstPlace {
-  position: number;
-  number: number;
-  timeMs: number;
+  readonly position: number;
+  readonly number: number;
+  readonly timeMs: number;
   id: number | null;
 }
 
@@ -20,6 +20,8 @@ export class SharedDates {
   readonly #firstPlaces: LargeMap<FirstPlace>;
   /** The numbers of each item's note, by the item's position. */
   readonly #notes: number[][] = [];
+  /** The IDs of dates whose time has changed. A generator reuses them, and the state has none. */
+  readonly #reused = new Set<number | undefined>();
   #position = 0;
   #count = 0;
 
@@ -39,11 +41,10 @@ export class SharedDates {
     };
     const first = this.#firstPlaces.get(date);
     if (first === undefined) this.#firstPlaces.add(date, place);
-    // A generator may reuse one date for different times.
-    else if (!Object.is(first.timeMs, place.timeMs)) Object.assign(first, place);
     else {
       first.id ??= this.#note(first, this.#count++);
-      this.#note(place, first.id);
+      if (!Object.is(first.timeMs, place.timeMs)) this.#reused.add(first.id);
+      if (!this.#reused.has(first.id)) this.#note(place, first.id);
     }
   }
 
@@ -54,8 +55,8 @@ export class SharedDates {
 
   /** Returns the final bytes of an item. Call this after the last one. */
   amend(item: Uint8Array, position: number): Uint8Array {
-    const numbers = this.#notes[position];
-    return numbers === undefined ? item : withNote(NoteTag.SharedDates, numbers, item);
+    const pairs = this.#notes[position]?.filter((_, at, all) => !this.#reused.has(all[at | 1]));
+    return pairs?.length ? withNote(NoteTag.SharedDates, pairs, item) : item;
   }
 
   #note({ position, number }: FirstPlace, id: number): number {

@@ -183,9 +183,10 @@ describe.each([{}, KEEP])('with %o', (declared) => {
 
   it('keeps the times of a generator that reuses one date', async () => {
     const date = new Date();
-    const snapshot = () => [1, 2, 2, 1].values().map((ms) => [date.setTime(ms), date]);
+    const snapshot = () => [1, 1, 2, 1].values().map((ms) => [date.setTime(ms), date]);
     const items = await restored(await bytesOf([], { ...declared, snapshot }), declared);
-    expect(items).toEqual([1, 2, 2, 1].map((ms) => [ms, new Date(ms)]));
+    expect(items).toEqual([1, 1, 2, 1].map((ms) => [ms, new Date(ms)]));
+    expect(await bytesOf([], { ...declared, snapshot })).toEqual(await bytesOf(items, COPY));
   });
 
   it('copies a frozen date, which is a constant', async () => {

@@ -20,8 +20,8 @@ export function jobProblem(status: AdminStatus, address: ServerAddress): Problem
       code: 'job-stuck',
       cause: `A whileLeader() job cannot start on ${id}, because its previous run ignores its aborted signal.`,
       advice: [
-        ...transfer.map((command) => `to run the job on another server now: ${command}`),
         `restart ${id}, and pass the signal or a timeout to everything that the job waits for`,
+        ...transfer.map((command) => `until then, let another server try the job: ${command}`),
       ],
     };
   }
