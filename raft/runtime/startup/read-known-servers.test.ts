@@ -22,3 +22,10 @@ it('reads the non-voters that a roll call did not find', async () => {
   const { unfound } = await readKnownServers(stable, { lastIndex: 9, snapshotIndex: 0 });
   expect(unfound).toEqual([{ id: 'z', address: 'z:1' }]);
 });
+
+it.each([true, false])('reads the stored guard of a server whose mark is %s', async (isNew) => {
+  const stable = new InmemStore();
+  await stable.set(KNOWN_SERVERS.key, utf8(`{"isNew":${isNew},"voters":[],"guardsMoves":true}`));
+  const { guardsMoves } = await readKnownServers(stable, { lastIndex: 9, snapshotIndex: 0 });
+  expect(guardsMoves).toBe(true);
+});

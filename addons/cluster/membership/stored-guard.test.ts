@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest';
+import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
+import { RaftState } from '../../../index.ts';
+
+/** A program that awaits something slow before `serveCluster` is a plain node until then. */
+const LATE = { serves: 'nothing' } as const;
+
+it('keeps a copy from campaigning before its program calls serveCluster', async () => {
+  const sim = new ScriptedCluster();
+  const { a, b, c } = await sim.three();
+  for (const { host } of [a, c]) host.crash('kill');
+  const copy = await sim.copy(a, 'copy', LATE);
+  const term = b.raft.currentTerm();
+  await sim.run(20_000);
+  expect([copy.raft.state(), b.raft.currentTerm()]).toEqual([RaftState.Follower, term]);
+});
+
+it('stores the guard once a join has listed the server where it is', async () => {
+  const sim = new ScriptedCluster();
+  const plain = { members: 'a b c', ...LATE };
+  const [a, old] = [await startImported(sim, 'a', plain), await startImported(sim, 'c', plain)];
+  const b = await startImported(sim, 'b', { members: 'a b c' });
+  await sim.restart(a, a.address, { serves: 'cluster' });
+  const c = await sim.restart(old, 'sim:new', { serves: 'cluster' });
+  await sim.call(c, () => c.cluster.join([a.address, b.address]));
+  await sim.run(1000);
+  for (const { host } of [a, c]) host.crash('kill');
+  const copy = await sim.copy(c, 'copy', LATE);
+  await sim.run(20_000);
+  expect(copy.raft.state()).toBe(RaftState.Follower);
+});
+
+it('lets servers with aliases elect again after a failed trial of serveCluster', async () => {
+  const sim = new ScriptedCluster();
+  const servers = [];
+  for (const id of 'ab') {
+    const server = await startImported(sim, id, { members: 'a b c', ...LATE });
+    await sim.restart(server, server.address, { advertise: `ip-of-${id}`, serves: 'cluster' });
+    servers.push(server);
+  }
+  await sim.run(5000);
+  expect(servers.some(({ host }) => host.isLeader)).toBe(false);
+  for (const server of servers) await sim.restart(server, server.address, LATE);
+  await sim.run(5000);
+  expect(servers.some(({ host }) => host.isLeader)).toBe(true);
+});
