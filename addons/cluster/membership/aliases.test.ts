@@ -1,0 +1,51 @@
+import { describe, expect, it } from 'vitest';
+import { recordingLogger } from '../../../dev/fixtures/core.ts';
+import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+
+describe.each([
+  ['with an ID', '0123456789abcdef', 'nothing'],
+  ['without an ID', '', 'nothing'],
+  ['under a Go leader', '', 'go'],
+] as const)('a plain follower whose leader has an alias, %s', (_, clusterID, serves) => {
+  it('restarts without a snapshot, a rejection or a reported loss', async () => {
+    const sim = new ScriptedCluster();
+    const { log: logger, lines } = recordingLogger();
+    const servers: RunningServer[] = [];
+    for (const id of 'ac') {
+      const data = { members: 'a c* d*', clusterID, serves: id === 'a' ? serves : 'nothing' };
+      const server = await startImported(sim, id, data);
+      const config = { trailingLogs: id === 'a' ? 0 : 100, snapshotThreshold: 8192 };
+      const options = { advertise: `ip-of-${id}`, config, logger };
+      servers.push(await sim.restart(server, server.address, options));
+    }
+    const [a, old] = servers;
+    await sim.until(() => a.host.isLeader);
+    const write = () => sim.call(a, () => a.raft.apply(utf8('command')));
+    for (let count = 0; count < 20; count += 1) await write();
+    await sim.until(() => old.fsm.applied.length === 20);
+    await sim.call(a, () => a.raft.snapshot());
+    lines.length = 0;
+    const c = await sim.restart(old);
+    await write();
+    await sim.until(() => c.fsm.applied.length === 21);
+    expect(lines.filter((line) => /lost acknowledged|rejected|rejecting/.test(line))).toEqual([]);
+  });
+});
+
+it('compares the log of a leader whose listed address is silent', async () => {
+  const sim = new ScriptedCluster();
+  const { log: logger, lines } = recordingLogger();
+  const data = { members: 'a c* d*', serves: 'nothing' } as const;
+  const [old, c] = [await startImported(sim, 'a', data), await startImported(sim, 'c', data)];
+  await sim.until(() => old.host.isLeader);
+  await sim.call(old, () => old.raft.apply(utf8('before')));
+  await sim.until(() => c.fsm.applied.length === 1);
+  sim.cut([c], [old]);
+  const a = await sim.restart(old, 'sim:new', { logger });
+  await sim.until(() => a.host.isLeader);
+  await sim.call(a, () => a.raft.apply(utf8('after')));
+  await sim.until(() => c.fsm.applied.length === 2);
+  expect(lines.join()).toContain('appendEntries rejected, sending older logs');
+});
