@@ -39,8 +39,9 @@ async function startCluster(ids: string, config: Partial<Config> = {}) {
   };
   /** Starts a copy of a replica's disk, and records every address that the copy dials. */
   const startCopy = (original: Member, ids = [...original.peers.keys()].join('')) => {
-    const copy = all.add(original.id, null);
+    const copy = all.add(original.id, original.join);
     copyDisk(original.host, copy.host);
+    copy.isVoter = original.isVoter;
     copy.peers = peersAt('copy', ids);
     const dialed = new Set<string>();
     const resolve = all.network.destinationOf.bind(all.network);
@@ -69,7 +70,32 @@ async function interruptCatchUp() {
   return { ...fixture, d };
 }
 
+/** Adds d, whose options name no member. */
+async function inviteD(isVoter: boolean) {
+  const fixture = await startCluster('abc', { maxAppendEntries: 1, snapshotThreshold: 10_000 });
+  const { all } = fixture;
+  const d = Object.assign(all.add('d', []), { isVoter });
+  const invite = () => all.call(all.get('a'), async () => all.get('a').replica?.join(d.address));
+  all.start([d]);
+  await all.run(500);
+  await invite();
+  await all.allReady();
+  return { ...fixture, d, invite };
+}
+
 describe('a copy of a disk', () => {
+  it.each([true, false])(
+    'dials nobody if its join option is empty (voter: %s)',
+    async (isVoter) => {
+      const { all, d, startCopy } = await inviteD(isVoter);
+      all.crash(d);
+      const { copy, dialed } = startCopy(d);
+      await all.run(5000);
+      expect([[...dialed], copy.isReady]).toEqual([[], false]);
+      expect(copy.failure).toEqual(isVoter ? expect.objectContaining(MISMATCH) : null);
+    },
+  );
+
   it.each(['log', 'snapshot'])('is refused if its configuration is in the %s', async (place) => {
     const { all, restart, startCopy } = await startCluster('abc', { trailingLogs: 0 });
     const c = all.get('c');
@@ -162,6 +188,23 @@ describe('a member', () => {
     const c = all.get('c');
     await restart(c, new Map([['c', c.address]]));
     expect(c.isReady).toBe(true);
+  });
+
+  it('restarts in place as a voter with an empty join option', async () => {
+    const { d, restart } = await inviteD(true);
+    await restart(d);
+    expect(d.isReady).toBe(true);
+  });
+
+  it('moves as a non-voter with an empty join option once it is invited', async () => {
+    const { all, d, invite, write } = await inviteD(false);
+    all.crash(d);
+    d.peers = new Map([['d', 'sim:new-d']]);
+    all.start([d]);
+    await all.run(500);
+    await invite();
+    await all.allReady();
+    await write(d);
   });
 
   it('moves with the join option', async () => {
