@@ -25,6 +25,7 @@ export const RUNBOOKS = Object.freeze({
   serverMismatch: 'docs/operations/troubleshooting.md#server-id-mismatch',
   snapshotWorker: 'docs/operations/troubleshooting.md#the-snapshot-worker-has-failed',
   stalledDisk: 'docs/operations/troubleshooting.md#a-disk-is-stalled',
+  unknownMember: 'docs/concepts/identity.md#if-a-member-refuses-another',
   unrestorableSnapshot: 'docs/operations/troubleshooting.md#a-snapshot-cannot-be-restored',
 });
 

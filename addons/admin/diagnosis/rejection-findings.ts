@@ -2,8 +2,10 @@ import { humanizeDuration } from '../../../internal/text.ts';
 import { REJECTION_WINDOW_MS, type RejectedPeer } from '../../../raft/internal.ts';
 import { RUNBOOKS } from '../runbooks.ts';
 import { cliInvocation, procedure, step } from './advice.ts';
+import { memberStatuses } from './cluster-id-findings.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
 import type { Finding, Problem } from './diagnosis-types.ts';
+import type { StatusResponses } from './status-responses.ts';
 
 /** Describes a server that rejects the leader's log because it conflicts with committed entries. */
 export function divergence({ reference }: ClusterView, { id, address }: ServerView): Problem {
@@ -23,8 +25,9 @@ export function divergence({ reference }: ClusterView, { id, address }: ServerVi
 }
 
 /** True if the sender has since joined this cluster, or has a finding of its own. */
-function isAccountedFor({ servers }: ClusterView, peer: RejectedPeer): boolean {
-  return servers.some(
+function isAccountedFor(cluster: ClusterView, survey: StatusResponses, peer: RejectedPeer) {
+  if (memberStatuses(cluster, survey).get(peer.address)?.id === peer.id) return true;
+  return cluster.servers.some(
     ({ id, address }) =>
       id === peer.id && (address === peer.address || peer.reason !== 'cluster-mismatch'),
   );
@@ -53,11 +56,11 @@ function rejection(rejecter: ServerView, { id, address, reason }: RejectedPeer):
 }
 
 /** One finding for each server outside the cluster whose requests a member is rejecting. */
-export function rejectionFindings(cluster: ClusterView): Finding[] {
+export function rejectionFindings(cluster: ClusterView, survey: StatusResponses): Finding[] {
   const findings = new Map<string, Finding>();
   for (const server of cluster.servers.filter(({ isMember }) => isMember)) {
     for (const peer of server.status?.rejectedPeers ?? []) {
-      if (!isAccountedFor(cluster, peer)) findings.set(peer.id, rejection(server, peer));
+      if (!isAccountedFor(cluster, survey, peer)) findings.set(peer.id, rejection(server, peer));
     }
   }
   return [...findings.values()];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { recordingLogger } from '../../../dev/fixtures/core.ts';
 import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
-import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 
 describe.each([
@@ -12,15 +12,14 @@ describe.each([
   it('restarts without a snapshot, a rejection or a reported loss', async () => {
     const sim = new ScriptedCluster();
     const { log: logger, lines } = recordingLogger();
-    const servers: RunningServer[] = [];
-    for (const id of 'ac') {
+    const start = async (id: string) => {
       const data = { members: 'a c* d*', clusterID, serves: id === 'a' ? serves : 'nothing' };
       const server = await startImported(sim, id, data);
       const config = { trailingLogs: id === 'a' ? 0 : 100, snapshotThreshold: 8192 };
       const options = { advertise: `ip-of-${id}`, config, logger };
-      servers.push(await sim.restart(server, server.address, options));
-    }
-    const [a, old] = servers;
+      return sim.restart(server, server.address, options);
+    };
+    const [a, old] = [await start('a'), await start('c')];
     await sim.until(() => a.host.isLeader);
     const write = () => sim.call(a, () => a.raft.apply(utf8('command')));
     for (let count = 0; count < 20; count += 1) await write();

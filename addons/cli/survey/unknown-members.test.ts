@@ -1,0 +1,114 @@
+import { expect, it } from 'vitest';
+import { adminCall } from '../../../dev/sim/cluster/admin-call.ts';
+import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
+import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
+import { adviceText } from '../../admin/diagnosis/advice.ts';
+import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
+import { STATUS } from '../../admin/requests/status.ts';
+import { type SurveyClient, takeSurvey } from './take-survey.ts';
+
+const CLUSTER = '0123456789abcdef';
+const PLAIN = { serves: 'admin' } as const;
+
+/** Returns what `status` says about a missing cluster ID, as `code id: advice`. */
+async function findingsAt(sim: ScriptedCluster, { address }: RunningServer) {
+  const client: SurveyClient = {
+    nowMs: () => 0,
+    known: { identity: { clusterID: '', clusterName: '' }, members: [], voters: [] },
+    healthCheck: () => Promise.reject(new Error('not needed')),
+    async query(to) {
+      const response = await adminCall(sim.world, to.address, STATUS, null).then(
+        (status) => ({ kind: 'status', status }) as const,
+        () => ({ kind: 'unreachable', error: 'refused', isPortClosed: true }) as const,
+      );
+      return { id: to.id, address: to.address, via: '', response };
+    },
+  };
+  const survey = await sim.settle(takeSurvey(client, address));
+  return diagnoseCluster({ ...survey, healthChecks: new Map() })
+    .findings.filter(({ code }) => /without-id|peer-rejected/.test(code))
+    .map(({ code, id, advice }) => `${code} ${id}: ${advice.map(adviceText).join('; ')}`);
+}
+
+/** Lets the non-voter c miss the additions of d and e. Then d leads. */
+async function missAdditions(clusterID: string, own: string) {
+  const sim = new ScriptedCluster();
+  const c = await startImported(sim, 'c', { members: 'a c*', clusterID: own, ...PLAIN });
+  c.host.crash('kill');
+  const a = await startImported(sim, 'a', { members: 'a c*', clusterID, ...PLAIN });
+  await sim.until(() => a.host.isLeader);
+  const [d, e] = [await sim.start('d', PLAIN), await sim.start('e', PLAIN)];
+  for (const { id, address } of [d, e]) await sim.call(a, () => a.raft.addVoter(id, address));
+  await sim.call(a, () => a.raft.leadershipTransferToServer(d.id, d.address));
+  await sim.until(() => d.host.isLeader);
+  return { sim, a, c, d, e };
+}
+
+it('names a holder of the ID that refuses its leader, until a transfer', async () => {
+  const { sim, a, c: old, d } = await missAdditions('', CLUSTER);
+  const c = await sim.restart(old);
+  await sim.run(5000);
+  for (const asked of [d, c]) {
+    expect(await findingsAt(sim, asked)).toEqual([
+      expect.stringMatching(/^leader-without-id c: .*transfer sim:d a`; otherwise, reset c/),
+    ]);
+  }
+  await sim.call(d, () => d.raft.leadershipTransferToServer(a.id, a.address));
+  await sim.until(() => d.raft.clusterID() === CLUSTER);
+  expect(await findingsAt(sim, d)).toEqual([]);
+});
+
+it('names a member without the ID that refuses its leader, until a known one starts', async () => {
+  const { sim, a, c: old, d } = await missAdditions(CLUSTER, '');
+  a.host.crash('kill');
+  const c = await sim.restart(old);
+  await sim.run(5000);
+  expect(await findingsAt(sim, d)).toEqual([
+    expect.stringMatching(/^member-without-id c: start a, which c knows/),
+  ]);
+  await sim.restart(a);
+  await sim.until(() => c.raft.clusterID() === CLUSTER);
+  expect(await findingsAt(sim, d)).toEqual([]);
+});
+
+it.each([
+  ['a b c', 'sim:b sim:c sim:a', 'reset'],
+  ['a b', 'sim:c sim:a', 'recover'],
+])('names %s at %s, until they return', async (ids, addresses, lastResort) => {
+  const sim = new ScriptedCluster();
+  const servers: RunningServer[] = [];
+  for (const id of ids.split(' ')) {
+    const clusterID = id === 'a' ? CLUSTER : '';
+    servers.push(await startImported(sim, id, { members: 'a b c', clusterID, ...PLAIN }));
+    servers.at(-1)?.host.crash('kill');
+  }
+  const restartAt = async (places: readonly string[]) => {
+    for (const { host } of servers) host.crash('kill');
+    for (const [at, one] of servers.entries()) servers[at] = await sim.restart(one, places[at]);
+    await sim.run(10_000);
+  };
+  const listed = servers.map(({ address }) => address);
+  await restartAt(addresses.split(' '));
+  for (const asked of servers) {
+    expect(await findingsAt(sim, asked)).toEqual([
+      expect.stringMatching(`^moved-without-id \\w: restart (\\w) at sim:\\1.*${lastResort}`),
+    ]);
+  }
+  await restartAt(listed);
+  expect(servers.filter(({ raft }) => raft.leader() === '')).toEqual([]);
+  for (const asked of servers) expect(await findingsAt(sim, asked)).toEqual([]);
+});
+
+it("warns before it advises a reset of another cluster's server", async () => {
+  const sim = new ScriptedCluster();
+  const old = await startImported(sim, 'c', { members: 'a c*', site: 'other-', ...PLAIN });
+  old.host.crash('kill');
+  const a = await startImported(sim, 'a', { members: 'a c*', clusterID: CLUSTER, ...PLAIN });
+  await sim.restart(old, 'sim:c');
+  await sim.run(5000);
+  expect(await findingsAt(sim, a)).toEqual([
+    expect.stringMatching(
+      /^member-without-id c: .*if it belongs to another cluster, keep its data/,
+    ),
+  ]);
+});
