@@ -4,7 +4,7 @@ import type { LeaderInfo, ServerAddress } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { escapeName, QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
-import { asError } from '../../../raft/internal.ts';
+import { asError, mayBeOriginal } from '../../../raft/internal.ts';
 import { identify, UnsupportedServerError } from '../call-once.ts';
 import { dialAddress, type LocalServer } from '../local-server.ts';
 import type { Identity } from '../requests.ts';
@@ -40,13 +40,12 @@ export function copyError(id: string, original: ServerAddress): RaftError {
 /** @param claimant a server that claims to be a member at a new address */
 function isOriginal({ raft }: LocalServer, there: Identity | Error, claimant: Identity): boolean {
   // Another cluster may name its servers alike, and an empty server has nothing to copy.
-  const hasSameData = ({ lastIndex }: { readonly lastIndex: number }, clusterID: string) =>
-    [claimant.clusterID, raft.clusterID()].includes(clusterID) &&
+  const hasSameData = ({ lastIndex }: { readonly lastIndex: number }, clusterID: string | null) =>
+    mayBeOriginal(clusterID, claimant.clusterID, raft.clusterID()) &&
     (lastIndex > 0 || claimant.lastIndex === 0);
   if (there instanceof UnsupportedServerError) {
     const { probe } = there;
-    // A Go server reports no cluster ID.
-    const clusterID = probe?.clusterID ?? claimant.clusterID;
+    const clusterID = probe?.clusterID ?? (probe?.needsClusterID ? '' : null);
     return probe?.id === escapeName(claimant.id) && hasSameData(probe, clusterID);
   }
   // Both addresses may lead to one process, as an IP address and a name do.

@@ -1,0 +1,22 @@
+/** Compares cluster IDs for code that has no node to apply the identity rule with. */
+import type { ClusterID } from '../state-parts.ts';
+
+/** What two cluster IDs prove. If either is missing, they prove nothing. */
+export function compareClusters(one: ClusterID, other: ClusterID): 'same' | 'other' | 'unknown' {
+  if (one === '' || other === '') return 'unknown';
+  return one === other ? 'same' : 'other';
+}
+
+/**
+ * True if the server at a member's listed address may be the original of which `claimant` is a copy.
+ * Otherwise, it is a namesake from another cluster. A wrong "true" refuses a member for good.
+ *
+ * @param there its cluster ID, '' if it has none, or null if it does not say, like a Go server
+ */
+export function mayBeOriginal(
+  there: ClusterID | null,
+  claimant: ClusterID,
+  ours: ClusterID,
+): boolean {
+  return there === null || there === claimant || there === ours;
+}
