@@ -1,4 +1,5 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
+import { compareClusters } from '../../../raft/internal.ts';
 import type { AdminStatus } from '../admin-status.ts';
 import type { HealthCheck } from './health-check.ts';
 
@@ -61,7 +62,7 @@ export function isForeign(
   { clusterID, clusterName }: ClusterIdentity,
 ): boolean {
   if (clusterName !== identity.clusterName) return true;
-  return clusterID !== '' && identity.clusterID !== '' && clusterID !== identity.clusterID;
+  return compareClusters(identity.clusterID, clusterID) === 'other';
 }
 
 /**
@@ -74,7 +75,7 @@ export function ownStatusIn(
 ): AdminStatus | null {
   if (response.kind !== 'status' || isForeign(identity, response.status)) return null;
   const { status } = response;
-  const hasOurID = identity.clusterID !== '' && status.clusterID === identity.clusterID;
+  const hasOurID = compareClusters(identity.clusterID, status.clusterID) === 'same';
   return hasOurID || [status.id, ''].includes(id) ? status : null;
 }
 

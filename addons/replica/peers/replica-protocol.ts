@@ -1,6 +1,7 @@
 import type { ServerID } from '../../../index.ts';
 import { MAX_RAW_BYTES } from '../../../internal/msgpack/scan.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { compareClusters } from '../../../raft/internal.ts';
 import type { StreamConnection } from '../../../transport/index.ts';
 import { isReader } from '../../../transport/portable.ts';
 import { truncateErrorText } from '../../admin/protocol/frames.ts';
@@ -82,7 +83,7 @@ export function addresseeMismatchError(own: Addressee, to: Addressee): RaftError
       `"${own.cluster}": correct the address or the cluster option`;
     return new RaftError('ERR_CLUSTER_MISMATCH', text);
   }
-  if (to.clusterID !== own.clusterID && to.clusterID !== '' && own.clusterID !== '') {
+  if (compareClusters(own.clusterID, to.clusterID) === 'other') {
     const text =
       `${own.id} has data from another cluster (${own.clusterID}, expected ` +
       `${truncateErrorText(to.clusterID)}), also named "${own.cluster}": keep all data, and ` +

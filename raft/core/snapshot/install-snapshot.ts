@@ -146,7 +146,7 @@ function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effe
     dropLog(node, out);
     node.commitIndex = index;
   }
-  if (clusterID !== '') adoptClusterID(node, clusterID, out);
+  adoptClusterID(node, clusterID, out);
   commitClusterID(node, out);
   node.logger.info({}, 'Installed remote snapshot');
   node.lastContactMs = now.ms;
