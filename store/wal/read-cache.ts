@@ -5,7 +5,7 @@ import { FileWindow } from './file-window.ts';
 export const MAX_CURSORS = 8;
 /** The maximum size of a read, unless a single entry is larger. Larger buffers are not kept. */
 export const MAX_READ_BYTES = 512 << 10;
-/** Counts against the process's open file limit; see `docs/reference/limits.md`. */
+/** Counts against the process's open file limit. */
 export const MAX_IDLE_FILES = 4;
 
 /** The position at which a read of a segment stopped, and the bytes that it had read ahead. */

@@ -1,6 +1,6 @@
 import { humanizeDuration } from '../../../internal/text.ts';
 import { REJECTION_WINDOW_MS, type RejectedPeer } from '../../../raft/internal.ts';
-import { RUNBOOKS } from '../runbooks.ts';
+import { RUNBOOKS, runbooksFor } from '../runbooks.ts';
 import { cliInvocation, procedure, step } from './advice.ts';
 import { memberStatuses } from './cluster-id-findings.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
@@ -45,7 +45,7 @@ function rejection(rejecter: ServerView, { id, address, reason }: RejectedPeer):
     advice: [
       `inspect it: ${cliInvocation('status', address)}`,
       isForeign
-        ? `both clusters may be accepting writes: keep all data, and follow ${RUNBOOKS.clusterMismatch}`
+        ? `both clusters may be accepting writes: keep all data, and follow ${runbooksFor(rejecter.status?.isReplica).clusterMismatch}`
         : step(
             `if ${id} was removed, stop it; if it should rejoin, check its network and read its log`,
             ['check-network', 'inspect'],

@@ -5,7 +5,7 @@ import { compareClusters } from '../../../raft/internal.ts';
 import type { StreamConnection } from '../../../transport/index.ts';
 import { isReader } from '../../../transport/portable.ts';
 import { truncateErrorText } from '../../admin/protocol/frames.ts';
-import { RUNBOOKS } from '../../admin/runbooks.ts';
+import { REPLICA_RUNBOOKS } from '../../admin/runbooks.ts';
 
 /**
  * The first byte of a Raft connection between replicas. Go servers and `newRaft()` nodes neither
@@ -87,7 +87,7 @@ export function addresseeMismatchError(own: Addressee, to: Addressee): RaftError
     const text =
       `${own.id} has data from another cluster (${own.clusterID}, expected ` +
       `${truncateErrorText(to.clusterID)}), also named "${own.cluster}": keep all data, and ` +
-      `follow ${RUNBOOKS.clusterMismatch}`;
+      `follow ${REPLICA_RUNBOOKS.clusterMismatch}`;
     return new RaftError('ERR_CLUSTER_MISMATCH', text);
   }
   if (to.id === '' || to.id === own.id) return null;

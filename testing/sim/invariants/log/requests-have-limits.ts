@@ -5,7 +5,7 @@ export const requestsHaveLimits: Invariant = {
   name: 'requests-have-limits',
   source:
     'hashicorp/raft v1.7.3, Config.MaxAppendEntries; ' +
-    'docs/reference/limits.md (Raft protocol limits)',
+    'docs/reference/limits.md (network limits)',
   watch(_facts, violated) {
     return {
       requestSent({ id, profile }, request) {
