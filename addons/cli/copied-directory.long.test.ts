@@ -57,7 +57,7 @@ it('recovers and restores copies without contacting the original addresses', asy
   const { out } = await quorate('recover', recovered.data('a'), '--copy');
   expect(out).toMatch(/^warning: .* split brain.* recover DIR --cancel/m);
   expect(out).toContain(`old cluster ID: ${oldID}`);
-  expect(out).toContain('#start-a-cluster-from-copied-volumes');
+  expect(out).toContain('#start-replicas-from-copied-volumes');
   expect((await reset(recovered.data('b'))).err).toContain(`add --accept-data-loss ${oldID}`);
   expect((await reset(recovered.data('b'), '--accept-data-loss', oldID)).code).toBe(0);
 
