@@ -3,26 +3,27 @@
  * frozen objects that it holds. If those were thawed, a write to one place would reach all of them.
  */
 export class FrozenObjects {
-  /** The number of each frozen object's parent. A parent precedes its parts. */
-  readonly #parents = new Map<number, number | undefined>();
+  /** The frozen objects and all their parts, by number. A parent precedes its parts. */
+  readonly #objects = new Map<number, { parent: number; isFrozen: boolean }>();
   readonly #shared = new Set<number>();
 
-  /** Call this for the first occurrence of each frozen object. */
-  add(number: number, parentNumber: number | undefined): void {
-    this.#parents.set(number, parentNumber);
+  /** Call this for the first occurrence of each object, from the first frozen one on. A root's parent is -1. */
+  add(number: number, parent: number, isFrozen: boolean): void {
+    if (isFrozen || this.#objects.has(parent)) this.#objects.set(number, { parent, isFrozen });
   }
 
   /** Call this for each later occurrence of any object. */
   repeat(number: number): void {
-    if (this.#parents.has(number)) this.#shared.add(number);
+    if (this.#objects.get(number)?.isFrozen) this.#shared.add(number);
   }
 
   /** Returns the numbers of the objects to freeze. */
   numbers(): number[] {
-    const shared = this.#shared;
-    for (const [number, parent] of this.#parents) {
-      if (parent !== undefined && shared.has(parent)) shared.add(number);
+    const numbers: number[] = [];
+    for (const [number, { parent, isFrozen }] of this.#objects) {
+      if (this.#shared.has(parent)) this.#shared.add(number);
+      if (isFrozen && this.#shared.has(number)) numbers.push(number);
     }
-    return [...shared];
+    return numbers;
   }
 }

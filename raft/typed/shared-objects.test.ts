@@ -303,10 +303,22 @@ describe("with 'keep'", () => {
     );
   });
 
-  it('fails the snapshot, not a later restore, if parseItem writes to a frozen object', async () => {
+  it('freezes an object only after parseItem and restore have written to it', async () => {
     const parseItem = (value: unknown) => Object.assign(Object(value).byID.u1, { id: 2 }) && value;
-    const items = [twoIndexes(Object.freeze({ id: 1 }))];
-    await expect(bytesOf(items, { ...KEEP, parseItem })).rejects.toThrow('read only property');
+    const items: ReturnType<typeof twoIndexes>[] = [];
+    async function restore(all: AsyncIterable<unknown>) {
+      items.push(...Object(await Array.fromAsync(all)));
+      Object.assign(Object(items[0]).byID.u1, { isSeen: true });
+    }
+    await roundTrip([twoIndexes(Object.freeze({ id: 1 }))], { ...KEEP, parseItem, restore });
+    expect(items[0]?.byID.u1).toEqual({ id: 2, isSeen: true });
+    expect(Object.isFrozen(items[0]?.byID.u1)).toBe(true);
+  });
+
+  it('freezes a constant that is inside an unfrozen part of a shared constant', async () => {
+    const guest = Object.freeze({ acl: { roles: Object.freeze(['read']) } });
+    const [{ byID }] = await roundTrip([twoIndexes(guest)], KEEP);
+    expect([byID.u1.acl, byID.u1.acl.roles].map(Object.isFrozen)).toEqual([false, true]);
   });
 
   it.each<[string, (value: unknown) => unknown]>([

@@ -7,6 +7,7 @@ import type { Config } from '../../raft/config.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import { RaftState } from '../../raft/state.ts';
+import { typedFSM } from '../../typed.ts';
 import type { Cluster } from './cluster.ts';
 import {
   inmemConfig,
@@ -84,6 +85,22 @@ describe('Cluster', () => {
     await leader.apply(utf8('after'), 1000);
     await cluster.ensureSame();
     expect(commandsOf(cluster, at)).toHaveLength(21);
+  });
+
+  it('finds typed states the same if only one of them shares a date', async () => {
+    const date = new Date(0);
+    const states = [
+      [date, date],
+      [date, new Date(0)],
+    ];
+    const makeFSMFunc = () => {
+      const state = states.pop() ?? [];
+      return typedFSM({ apply() {}, snapshot: () => state, restore() {} });
+    };
+    const conf = virtualConfig();
+    await using cluster = await makeClusterCustom({ peers: 2, bootstrap: true, conf, makeFSMFunc });
+    await cluster.leader();
+    await expect(cluster.ensureSame()).resolves.toBeUndefined();
   });
 
   it('elects a new leader during a partition, and converges after it heals', async () => {

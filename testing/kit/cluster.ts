@@ -20,6 +20,7 @@ import type { InmemStore } from '../../store/inmem-store.ts';
 import type { InmemTransport } from '../../transport/inmem-transport.ts';
 import { persistToBytes } from '../fake/fake-snapshot.ts';
 import { firstDifference } from '../sim/user-fsm/first-difference.ts';
+import { isSameState } from '../sim/user-fsm/state-comparison.ts';
 import { getMockFSM, type MockFSM } from './mock-fsm.ts';
 
 /** The components of one node in a {@link Cluster}. */
@@ -525,7 +526,7 @@ async function snapshotDifference(
   for (const { id, fsm } of servers) {
     const bytes = await persistToBytes(checkSnapshot(await fsm.snapshot()));
     first ??= { id, bytes };
-    if (bytesEqual(first.bytes, bytes)) continue;
+    if (isSameState(first.bytes, bytes)) continue;
     const where = firstDifference(first.bytes, bytes, `on ${first.id}`, `on ${id}`);
     return `the same entries led to different states: ${where}`;
   }

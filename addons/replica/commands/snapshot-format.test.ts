@@ -68,6 +68,12 @@ it('keeps frozen objects and shared dates through a backup and a staged copy', a
   const copy = new SnapshotCopy();
   await copy.addList(backup, machine, 3);
   const staged = new SnapshotReader(Readable.from(copy.chunks));
-  const [[constant, , first], [second]] = Object(await Array.fromAsync(staged.listFor(machine)));
+  const items: unknown[] = [];
+  const restore = async (all: AsyncIterable<unknown>) =>
+    void items.push(...(await Array.fromAsync(all)));
+  await new MachineSet('a', { '': { ...machine, restore } })
+    .get('')
+    .load(staged.listFor(machine), 3);
+  const [[constant, , first], [second]] = Object(items);
   expect([Object.isFrozen(constant), first === second]).toEqual([true, true]);
 });
