@@ -48,3 +48,20 @@ it('compares the log of a leader whose listed address is silent', async () => {
   await sim.until(() => c.fsm.applied.length === 2);
   expect(lines.join()).toContain('appendEntries rejected, sending older logs');
 });
+
+it('lets a founder join that bootstrapped with an alias of its own address', async () => {
+  const sim = new ScriptedCluster();
+  const [a, b] = [await sim.start('a'), await sim.start('b')];
+  const bootstrap = ({ raft }: typeof a, address: string) =>
+    raft.bootstrapCluster({
+      servers: [
+        { id: 'a', address: a.address },
+        { id: 'b', address },
+      ],
+    });
+  await sim.call(b, () => bootstrap(b, 'name-of-b'));
+  await sim.call(a, () => bootstrap(a, b.address));
+  await sim.until(() => b.raft.clusterID() !== '');
+  await sim.call(b, () => b.cluster.join([a.address], { timeout: 20_000 }));
+  expect(b.raft.status().members).toEqual(a.raft.status().members);
+});
