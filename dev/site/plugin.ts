@@ -36,7 +36,7 @@ import { addSources, type SourcePage } from './sources.ts';
 /** The playground's path within the site. */
 export const PLAYGROUND = 'playground.html';
 
-const ERRORS_GUIDE = 'docs/reference/errors.md';
+const ERROR_GUIDES = ['docs/reference/errors.md', 'docs/replicas/errors.md'];
 /** A priority below that of TypeDoc's own handlers, so that ours run last. */
 const AFTER_TYPEDOC = -10_000;
 /** Links shown above the navigation on every page. */
@@ -78,7 +78,7 @@ function linkTargets(project: ProjectReflection, guides: readonly Guide[], route
   for (const { path, url, text } of guides) {
     targets.set(path, url);
     for (const { anchor } of sections(text)) targets.set(`${path}#${anchor}`, `${url}#${anchor}`);
-    if (path !== ERRORS_GUIDE) continue;
+    if (!ERROR_GUIDES.includes(path)) continue;
     for (const { title, anchor } of namedRows(text)) targets.set(title, `${url}#${anchor}`);
   }
   return targets;
@@ -153,10 +153,11 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   });
   renderer.on(IndexEvent.PREPARE_INDEX, (index) => {
     extendSearch(index, guides, goNames, urls);
-    const errors = guides.find(({ path }) => path === ERRORS_GUIDE);
-    if (!renderer.router || errors === undefined) throw new Error(`cannot index ${ERRORS_GUIDE}`);
+    const errors = guides.filter(({ path }) => ERROR_GUIDES.includes(path));
+    if (!renderer.router || errors.length < ERROR_GUIDES.length)
+      throw new Error(`cannot index ${ERROR_GUIDES}`);
     const names = pinGoNames(index, goNames, renderer.router, urls);
-    pinned = new Map([...names, ...pinErrorCodes(index, errors)]);
+    pinned = new Map([...names, ...errors.flatMap((guide) => [...pinErrorCodes(index, guide)])]);
   });
   renderer.on(
     RendererEvent.END,
@@ -174,7 +175,8 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
     const guide = guides.find(({ url }) => url === page.url);
     let linked = linkCitations(anchorRows(html));
     // Elsewhere, a code links to its row on this page.
-    if (guide?.path === ERRORS_GUIDE) linked = linkErrorRows(page.url, linked, errorClasses);
+    if (guide && ERROR_GUIDES.includes(guide.path))
+      linked = linkErrorRows(page.url, linked, errorClasses);
     page.contents = linkNames(page.url, linked, guide ? guideTargets : targets);
   });
   return urls;

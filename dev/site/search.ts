@@ -12,8 +12,9 @@ import type { GoNames } from './go-names.ts';
 import type { Guide } from './guides.ts';
 import { ROW_NAME } from './links.ts';
 
-/** Pages whose headings should not outrank the guides or the API symbols that they name. */
-const SECONDARY_PAGE = /^CHANGELOG|api-parity|benchmark-results/;
+/** Pages whose headings should not outrank the guides or API symbols that they name or add to. */
+const SECONDARY_PAGE =
+  /^CHANGELOG|api-parity|benchmark-results|replicas\/(backup|cli|deployment|disaster|limits|troubleshooting)/;
 
 /** A section or table row that can appear as a search result. */
 export interface SearchTarget {
