@@ -80,6 +80,31 @@ it('refuses writes on every replica, keeps locks and deletions working, and resu
     await vi.waitFor(() => replica.machines.list.apply('add'), WAIT);
 }, 180_000);
 
+it('takes a snapshot on a full disk for an expired key, but none for an idle lock', async () => {
+  const servers = await start(1000 * MIB);
+  const [{ replica, map } = expect.unreachable()] = servers;
+  const { raft } = replica;
+  if (raft === null) throw new Error('the replica has not started');
+  const snapshotIndex = () => Number(raft.stats()['last_snapshot_index']);
+  await replica.apply({ set: ['brief', 'value'], ttl: 8000 }, WAIT.timeout);
+  for (const { disk } of servers) disk.otherBytes = 940 * MIB;
+  await replica.locks.request('job', async () => {
+    let aliveIndex = 0;
+    await vi.waitFor(() => {
+      if (map.has('brief')) aliveIndex = raft.status().fsmIndex;
+      expect([map.has('brief'), snapshotIndex() > aliveIndex]).toEqual([false, true]);
+    }, WAIT);
+    const snapshots = new Set();
+    const endIndex = raft.lastIndex() + 24;
+    await vi.waitFor(() => {
+      snapshots.add(snapshotIndex());
+      expect(raft.lastIndex()).toBeGreaterThan(endIndex);
+    }, WAIT);
+    // The first of them may have begun just before the key expired.
+    expect(snapshots.size).toBeLessThanOrEqual(2);
+  });
+}, 180_000);
+
 it('backs up the last snapshot if no new one fits, unless that lacks a write', async () => {
   const [first] = await start(16 * MIB);
   if (first === undefined) throw new Error('there is no replica');

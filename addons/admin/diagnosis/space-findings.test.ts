@@ -34,6 +34,11 @@ it.each<[string, StatusOverrides, string, HealthCheckOverrides?]>([
       c: { replica: { ...REPLICA, callError: 'no response' } },
     },
   ],
+  [
+    'the failing snapshots that have filled a disk',
+    { c: { ...FULL, snapshotFailure: { ...UNFIT, code: 'ERR_SNAPSHOT' } } },
+    'AT RISK no-space:c snapshots-failing:c',
+  ],
   ['a full cluster', { all: FULL, a: REFUSING }, 'DOWN no-space:a no-space:b no-space:c'],
   [
     'a full voter and a stopped one',
@@ -55,6 +60,13 @@ it('says how much a full voter lacks, and does not count on it', () => {
   expect(failureTolerance).toBe(0);
   expect(servers.map(({ role }) => role)).toEqual(['leader', 'follower', 'FULL']);
   expect(findings[0]?.cause).toContain('c is full: it needs at least 12 MB more');
+});
+
+it('advises a lower retain only if that would free space', () => {
+  const adviceOf = (retainedSnapshotBytes: number) =>
+    JSON.stringify(diagnose({ c: { ...FULL, retainedSnapshotBytes } }).findings[0]?.advice);
+  expect(adviceOf(3e9)).toMatch(/lower the retain .* 3.0 GB/);
+  expect(adviceOf(0)).not.toContain('retain');
 });
 
 it('predicts a stop only for a server that does not know its spare space', () => {
