@@ -4,10 +4,11 @@ import { asError } from '../../raft/errors.ts';
 import { clusterSearch } from './cluster/search.ts';
 import { gossipSearch } from './gossip/search.ts';
 import { RaftSearch } from './raft/search.ts';
+import { smallDiskRun } from './raft/space/small-disk-runs.ts';
 import { diagnosisSearch, platformSearch, replicaSearch } from './replica/search.ts';
 import type { Search } from './search.ts';
 
-const USAGE = `usage: npm run sim -- [raft|cluster|replicas|platform|diagnosis|gossip] [options]
+const USAGE = `usage: npm run sim -- [raft|small-disks|cluster|replicas|platform|diagnosis|gossip] [options]
   --seed N      first seed; default 1, or random with --minutes
   --count N     number of seeds; default 1
   --minutes N   run for N minutes instead of a fixed count
@@ -27,7 +28,13 @@ const RUN_FLAGS = {
 const NUMBERS = { seed: number, count: number, minutes: number, lines: number, ...RUN_FLAGS };
 type Numbers = Readonly<Partial<Record<keyof typeof NUMBERS, number>>>;
 
+/** One in twenty of the raft simulator's seeds is such a run. */
+function smallDiskSearch({ lines, printTrace }: Parameters<typeof replicaSearch>[0]): Search {
+  return new RaftSearch(lines === undefined ? {} : { traceLines: lines }, printTrace, smallDiskRun);
+}
+
 const OTHER_SEARCHES = new Map([
+  ['small-disks', smallDiskSearch],
   ['cluster', clusterSearch],
   ['replicas', replicaSearch],
   ['platform', platformSearch],

@@ -6,10 +6,16 @@ const TEST_MS = 20 * 60_000;
 
 afterEach(killChildren);
 
-it('keeps the log within small ext4 file systems', { timeout: TEST_MS }, async ({ skip }) => {
-  const program = 'dev/processes/faults/small-disk-soak.ts';
-  const { code, out } = await runProgram(program, ['--minutes', '2', '--seed', String(SEED)]);
-  if (/Command failed: mount|mkfs.ext4 ENOENT/.test(out)) skip('cannot mount an ext4 image');
-  expect(out).toMatch(/^ok: /m);
-  expect(code).toBe(0);
-});
+it.for(['ext4', 'xfs', 'btrfs'])(
+  'keeps the log within small %s file systems',
+  { timeout: TEST_MS },
+  async (type, { skip }) => {
+    const program = 'dev/processes/faults/small-disk-soak.ts';
+    const flags = ['--fs', type, '--minutes', '2', '--seed', String(SEED)];
+    const { code, out } = await runProgram(program, flags);
+    if (/Command failed: mount|mkfs\.\w+ ENOENT/.test(out))
+      skip(`cannot mount an image of ${type}`);
+    expect(out).toMatch(/^ok: /m);
+    expect(code).toBe(0);
+  },
+);

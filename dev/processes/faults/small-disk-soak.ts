@@ -1,16 +1,17 @@
 /**
- * Writes at full speed to three servers on small ext4 file systems, with the default retention, and
+ * Writes at full speed to three servers on small file systems, with the default retention, and
  * kills one after another. The state stays small, so no command may be refused and no server may
- * stop. It must be permitted to mount. Flags: `--minutes` for each command size, `--size`, `--seed`.
+ * stop. It must be permitted to mount. Flags: `--minutes` for each command size, `--size`, `--seed`,
+ * and `--fs` with `ext4`, `xfs` or `btrfs`.
  */
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
 import { numberField } from '../cluster/peer-process.ts';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
-import { check, parseIntegerFlags, runCheck } from '../command-line.ts';
+import { check, parsePositiveInteger, parseStringFlags, runCheck } from '../command-line.ts';
 import { PeerClients } from './clients.ts';
-import { SmallDisk } from './small-disk.ts';
+import { type ImageType, SmallDisk } from './small-disk.ts';
 import { checkInvariants, settle } from './under-load.ts';
 
 const MIB = 2 ** 20;
@@ -19,6 +20,8 @@ const RUNS = [
   { size: 4096, concurrency: 512, diskBytes: 128 * MIB },
   { size: MIB, concurrency: 32, diskBytes: 256 * MIB },
 ];
+/** XFS needs 300 MB, and btrfs takes a part for its metadata. */
+const LEAST_DISK_BYTES: Record<ImageType, number> = { ext4: 0, xfs: 320 * MIB, btrfs: 320 * MIB };
 /** Each run takes three of these, so it has both stores, with and without worker snapshots. */
 const SETUPS = [
   ['wal', 'plain'],
@@ -101,7 +104,8 @@ class Soak {
   }
 }
 
-async function soak(run: Run, minutes: number, seed: number): Promise<string> {
+async function soak(run: Run, type: ImageType, minutes: number, seed: number): Promise<string> {
+  const diskBytes = Math.max(run.diskBytes, LEAST_DISK_BYTES[type]);
   const specs = [1, 2, 3].map((n): NodeSpec => {
     const [store, fsm] = SETUPS[(seed + RUNS.indexOf(run) + n) % SETUPS.length] ?? SETUPS[0];
     return { id: `n${n}`, kind: 'ts', args: ['--store', store, '--fsm', fsm] };
@@ -112,11 +116,11 @@ async function soak(run: Run, minutes: number, seed: number): Promise<string> {
   const disks: SmallDisk[] = [];
   for (const { directory } of cluster.nodes.values()) {
     disks.push(
-      stack.adopt(await SmallDisk.mountExt4(directory, run.diskBytes), (d) => d.unmount()),
+      stack.adopt(await SmallDisk.mountImage(directory, type, diskBytes), (d) => d.unmount()),
     );
   }
   await cluster.startAll();
-  await cluster.requestLeader('apply', { cmd: { op: 'bulk', bytes: STATE_SHARE * run.diskBytes } });
+  await cluster.requestLeader('apply', { cmd: { op: 'bulk', bytes: STATE_SHARE * diskBytes } });
   const clients = stack.adopt(new PeerClients(cluster, seededRandom(seed + 1)), (c) => c.stop());
   const random = seededRandom(seed);
   const load = new Soak(cluster, run, minutes);
@@ -135,7 +139,7 @@ async function soak(run: Run, minutes: number, seed: number): Promise<string> {
   const count = numberField(await cluster.waitForConvergence(), 'count');
   check(count >= load.applied, `${load.applied} commands were acknowledged, but ${count} applied`);
   const written = `${load.applied} commands, ${Math.round((load.applied * run.size) / MIB)} MiB`;
-  const free = `${(load.leastFreeBytes / MIB).toFixed(1)} of ${run.diskBytes / MIB} MiB stayed free`;
+  const free = `${(load.leastFreeBytes / MIB).toFixed(1)} of ${diskBytes / MIB} MiB stayed free`;
   return `${written}, ${load.kills} kills, ${free}`;
 }
 
@@ -143,10 +147,17 @@ async function soak(run: Run, minutes: number, seed: number): Promise<string> {
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130));
 
 await runCheck('small disks', async () => {
-  const { minutes, size, seed } = parseIntegerFlags({ minutes: 1, size: 0, seed: 1 });
+  const flag = parseStringFlags('minutes', 'size', 'seed', 'fs');
+  const integer = (name: 'minutes' | 'size' | 'seed', unset: number): number => {
+    const text = flag(name);
+    return text === undefined ? unset : parsePositiveInteger(name, text);
+  };
+  const [minutes, size, seed] = [integer('minutes', 1), integer('size', 0), integer('seed', 1)];
+  const type = flag('fs') ?? 'ext4';
+  check(type === 'ext4' || type === 'xfs' || type === 'btrfs', '--fs must be ext4, xfs or btrfs');
   const runs = RUNS.filter((run) => size === 0 || run.size === size);
   check(runs.length > 0, `--size must be one of ${RUNS.map((run) => run.size).join(', ')}`);
-  for (const run of runs) console.log(`${run.size} bytes: ${await soak(run, minutes, seed)}`);
+  for (const run of runs) console.log(`${run.size} bytes: ${await soak(run, type, minutes, seed)}`);
   return 'no server stopped, and no command was refused or lost';
 });
 process.exit();

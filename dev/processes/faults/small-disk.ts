@@ -7,6 +7,16 @@ const run = promisify(execFile);
 const BALLAST = 'ballast';
 const CHUNK_BYTES = 1024 * 1024;
 
+const MKFS_FLAGS = {
+  // No blocks are reserved for root, because the servers may run as root.
+  ext4: ['-b', '4096', '-m', '0'],
+  xfs: [],
+  btrfs: [],
+} as const;
+
+/** The file system of a disk image. */
+export type ImageType = keyof typeof MKFS_FLAGS;
+
 /** Returns the total size of a directory's files, tolerating concurrent deletions. */
 export async function directorySizeBytes(directory: string): Promise<number> {
   let bytes = 0;
@@ -45,12 +55,12 @@ export class SmallDisk {
     return new SmallDisk(path);
   }
 
-  /** Mounts a new ext4 image at `path`. Rejects if this process is not permitted to. */
-  static async mountExt4(path: string, sizeBytes: number): Promise<SmallDisk> {
+  /** Mounts a new disk image at `path`. Rejects if this process is not permitted to. */
+  static async mountImage(path: string, type: ImageType, sizeBytes: number): Promise<SmallDisk> {
     const image = `${path}.img`;
     await mkdir(path, { recursive: true });
-    // No blocks are reserved for root, because the servers may run as root.
-    await run('mkfs.ext4', ['-q', '-b', '4096', '-m', '0', image, `${sizeBytes / 1024}k`]);
+    await run('truncate', ['-s', String(sizeBytes), image]);
+    await run(`mkfs.${type}`, ['-q', ...MKFS_FLAGS[type], image]);
     await run('mount', ['-o', 'loop', image, path]).finally(() => rm(image));
     mounted.add(path);
     return new SmallDisk(path);

@@ -8,20 +8,26 @@ import { describeFailure, runSimulation } from './simulator.ts';
 export class RaftSearch implements Search {
   readonly #options: Omit<SimulationOptions, 'seed'>;
   readonly #printTrace: ((text: string) => void) | null;
+  readonly #runOf: (seed: number) => SimulationOptions;
   readonly #results: SimulationResult[] = [];
   readonly #exemptions = new ExemptionCounts();
 
-  /** @param printTrace receives a passing run's trace; `null` disables tracing, which is faster */
+  /**
+   * @param printTrace receives a passing run's trace; `null` disables tracing, which is faster
+   * @param runOf chooses a seed's kind of run
+   */
   constructor(
     options: Omit<SimulationOptions, 'seed'>,
     printTrace: ((text: string) => void) | null,
+    runOf = (seed: number): SimulationOptions => ({ seed }),
   ) {
+    this.#runOf = runOf;
     this.#options = options;
     this.#printTrace = printTrace;
   }
 
   async run(seed: number): Promise<string | null> {
-    const options = { ...this.#options, seed };
+    const options = { ...this.#options, ...this.#runOf(seed) };
     const isQuiet = this.#printTrace === null;
     const result = await runSimulation(isQuiet ? { ...options, traceLines: 0 } : options);
     if (result.violation !== null) return describeShrunk(options);

@@ -1,4 +1,4 @@
-import { reserveOf } from '../../../../internal/files/disk-space.ts';
+import { FLOOR, reserveOf } from '../../../../internal/files/disk-space.ts';
 import { votersOf } from '../../../../raft/configuration.ts';
 import { isCheckpoint } from '../../../../raft/durable/checkpoint-format.ts';
 import { sizeOf } from '../../../../raft/runtime/log/entries.ts';
@@ -12,6 +12,9 @@ export interface SnapshotSize {
   readonly size: number;
 }
 
+/** What a server must store once it has caught up. */
+export type NextEntry = 'no-op' | 'deletion';
+
 /** The snapshot that a follower gets. A checkpoint does not show its size, but a transfer does. */
 function snapshotOf(leader: DiskImage, sent: SnapshotSize | undefined): SnapshotSize {
   const index = leader.snapshotIndex;
@@ -20,11 +23,12 @@ function snapshotOf(leader: DiskImage, sent: SnapshotSize | undefined): Snapshot
   return { index, size: bytes?.length ?? 0 };
 }
 
-/** True if the disk holds what it lacks of `leader`, and the quarter of its reserve for votes. */
+/** True if the disk holds what it lacks of `leader`, and the part of its reserve that must stay free. */
 function canCatchUp(
   { capacity, visible }: SimDisk,
   leader: DiskImage,
   snapshot: SnapshotSize,
+  next: NextEntry,
 ): boolean {
   if (capacity === null) return true;
   const sizes: number[] = [];
@@ -45,19 +49,23 @@ function canCatchUp(
   const { freeBytes, reusableBytes } = capacity.space;
   const leftBytes = freeBytes - snapshotBytes;
   const reserveBytes = reserveOf(capacity);
-  if (snapshotBytes > 0 && leftBytes < reserveBytes / 16) return false;
-  return logBytes === 0 || leftBytes + reusableBytes - logBytes >= reserveBytes / 4;
+  if (snapshotBytes > 0 && leftBytes < FLOOR.vote * reserveBytes) return false;
+  const afterBytes = leftBytes + reusableBytes - logBytes;
+  if (next === 'deletion') return afterBytes > FLOOR.deletion * reserveBytes;
+  return logBytes === 0 || afterBytes >= FLOOR.command * reserveBytes;
 }
 
 /**
  * True if there is a leader, but no running majority has the space for its log. A read needs a commit in the
- * leader's term, which is then impossible in any implementation.
+ * leader's term, which is then impossible in any implementation. A deletion needs more space than a
+ * no-op, which a follower that the state has outgrown may have spent on the commands of a larger majority.
  *
  * @param sent the last snapshot that each server has sent, by its ID
  */
 export function isBacklogTooLarge(
   cluster: SupervisedCluster,
   sent: ReadonlyMap<string, SnapshotSize>,
+  next: NextEntry,
 ): boolean {
   const leader = cluster.newestLeader();
   if (!leader?.raft) return false;
@@ -66,13 +74,13 @@ export function isBacklogTooLarge(
   const voters = votersOf(leader.raft.getConfiguration().configuration());
   const running = cluster.nodes.filter(({ raft, hasStopped }) => raft !== null && !hasStopped);
   const able = voters.filter(({ id }) =>
-    running.some((node) => node.id === id && canCatchUp(node.disk, visible, snapshot)),
+    running.some((node) => node.id === id && canCatchUp(node.disk, visible, snapshot, next)),
   );
   // After an interrupted restore, a voter with space may reject the leader's log.
   const mayHaveDiverged = cluster.world.checker.facts.restoresInDoubt.size > 0;
   const unable = running.filter(
     ({ id, disk }) =>
-      voters.some((voter) => voter.id === id) && !canCatchUp(disk, visible, snapshot),
+      voters.some((voter) => voter.id === id) && !canCatchUp(disk, visible, snapshot, next),
   );
   return unable.length > 0 && (mayHaveDiverged || able.length <= voters.length / 2);
 }

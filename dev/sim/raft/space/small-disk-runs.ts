@@ -17,7 +17,8 @@ const UNEVEN_FRACTION = 0.15;
 /** Every size is divided by this, to keep a run cheap. */
 const SCALE = 128;
 const MIB = 2 ** 20 / SCALE;
-const DURATION_MS = 3000;
+/** A state that grows takes about this long to fill the larger disks. */
+const DURATION_MS = { rewrites: 3000, grows: 6000 };
 /** Like the default, it outlasts the load and the checks for progress, but it is cheap to wait for. */
 const SNAPSHOT_INTERVAL_MS = 20_000;
 
@@ -73,7 +74,7 @@ export function smallDiskRun(seed: number, fixed: Partial<SpacePlan> = {}): Simu
   const space = { ...drawPlan(random, durableShare > 0), ...fixed };
   return {
     seed,
-    durationMs: DURATION_MS,
+    durationMs: DURATION_MS[space.load],
     space,
     profile: drawDisks(random, space),
     // Frequent faults would keep the disks from filling.

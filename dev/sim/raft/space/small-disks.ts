@@ -4,7 +4,7 @@ import type { DiskCapacity } from '../../../../testing/sim/disk/disk-capacity.ts
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import type { Calls } from '../clients/calls.ts';
-import { isBacklogTooLarge, type SnapshotSize } from './backlog.ts';
+import { isBacklogTooLarge, type NextEntry, type SnapshotSize } from './backlog.ts';
 import { BulkClients, isDeletion } from './bulk-clients.ts';
 import { runOtherProgram } from './other-program.ts';
 import type { SpacePlan } from './space-plan.ts';
@@ -16,6 +16,8 @@ const ENLARGEMENT = 16;
 
 /** Runs the simulation until `isDone`. Returns false if the cluster stalls first. */
 export type WaitFor = (isDone: () => boolean) => Promise<boolean>;
+
+type Attempt = (done: () => void) => void;
 
 /** Fills small disks, checks that a full cluster stays up, and that writes resume with room. */
 export class SmallDisks {
@@ -71,7 +73,7 @@ export class SmallDisks {
 
   /** Call this once the faults have stopped. It leaves the cluster with room. */
   async recover(waitFor: WaitFor): Promise<void> {
-    const succeeds = async (attempt: (done: () => void) => void): Promise<boolean> => {
+    const succeeds = async (attempt: Attempt): Promise<boolean> => {
       let isDone = false;
       const retry = (): void => {
         if (isDone) return;
@@ -85,26 +87,28 @@ export class SmallDisks {
       isDone = true;
       return hasSucceeded;
     };
-    const expect = async (what: string, attempt: (done: () => void) => void): Promise<void> => {
+    const expect = async (what: string, attempt: Attempt): Promise<void> => {
       if (!(await succeeds(attempt))) this.#violated('liveness-on-small-disks', what);
     };
     this.#checkRefusals();
     const { remedy, isUneven, hasDatabases } = this.#plan;
     // The state's own growth must never strand a follower that is like its leader.
     const areAlike = !isUneven && !hasDatabases;
-    const expectUnlessStranded: typeof expect = async (what, attempt) => {
+    const expectUnlessStranded = async (next: NextEntry, what: string, attempt: Attempt) => {
       if (await succeeds(attempt)) return;
       const mayLag = !areAlike || this.#capacities().some(({ otherBytes }) => otherBytes > 0);
-      if (mayLag && isBacklogTooLarge(this.#cluster, this.#sent)) {
+      if (mayLag && isBacklogTooLarge(this.#cluster, this.#sent, next)) {
         this.#cluster.world.checker.facts.exemptions.add('backlog-too-large');
       } else this.#violated('liveness-on-small-disks', what);
     };
-    await expectUnlessStranded('no read succeeded on full disks', (done) => this.#read(done));
+    await expectUnlessStranded('no-op', 'no read succeeded on full disks', (done) =>
+      this.#read(done),
+    );
     for (const capacity of this.#capacities()) capacity.otherBytes = 0;
     this.#cluster.world.write?.('--', `remedy: ${remedy}`);
     if (remedy === 'delete') {
       const deleteAll = (done: () => void) => this.#clients.deleteSome() && done();
-      await expectUnlessStranded('deletions did not succeed', deleteAll);
+      await expectUnlessStranded('deletion', 'deletions did not succeed', deleteAll);
     }
     // A follower that the state has outgrown may store neither the deletions nor their snapshot.
     this.hasDeleted = remedy === 'delete' && areAlike;
