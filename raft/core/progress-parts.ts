@@ -1,6 +1,6 @@
 import type { RPCHeader } from '../ports/messages.ts';
 
-/** Why a server gets no entries yet; see `membership/first-contact.ts`. */
+/** Why a server gets no entries yet; see `identity/first-contact.ts`. */
 export type Hold =
   /** No leader has accepted its data. */
   | { readonly until: 'checked' }
@@ -30,7 +30,7 @@ export interface Readmission {
   readonly noopIndex: number | null;
 }
 
-/** What a leader knows about a follower's mark; see `membership/emptied-voters.ts`. */
+/** What a leader knows about a follower's mark; see `identity/emptied-voters.ts`. */
 export class MarkProgress {
   /** True if the follower has caught up with this leader, and so has dropped its mark. */
   isIntact = false;

@@ -1,10 +1,10 @@
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../ports/messages.ts';
 import { RaftState } from '../state.ts';
 import type { Effects } from './effect.ts';
+import { senderOf } from './identity/sender-identity.ts';
 import type { Now } from './input.ts';
 import type { NodeState } from './node-state.ts';
 import { becomeFollower, setLeader } from './role.ts';
-import { senderOf } from './validate/sender-identity.ts';
 
 /**
  * Rule for all servers (§5.1): a server that sees a newer term becomes a follower. The role changes

@@ -4,7 +4,7 @@ import { CLUSTER } from '../../dev/fixtures/new-server.ts';
 import { Gate, ListFSM, TestCluster, TestNode } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { recoveredClusterID } from '../core/validate/cluster-id.ts';
+import { recoveredClusterID } from '../core/identity/cluster-id.ts';
 import { LogType } from '../ports/log.ts';
 import { KEY_CURRENT_TERM } from '../ports/stable.ts';
 import { recoverCluster } from '../recover-cluster.ts';

@@ -14,7 +14,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'interrupted-join-refused',
     title: 'a cluster without an ID refuses a server whose join was interrupted',
-    file: 'raft/core/membership/joining-data.ts',
+    file: 'raft/core/identity/joining-data.ts',
     find: 'joining?.includes(id)',
     replace: 'false',
     search: 'raft',
@@ -70,7 +70,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'readmitted-before-catch-up',
     title: 'an emptied voter applies entries while it is still catching up',
-    file: 'raft/core/membership/emptied-voters.ts',
+    file: 'raft/core/identity/emptied-voters.ts',
     find: ' && lastIndex >= commitIndex;',
     replace: ';',
     search: 'raft',
@@ -89,7 +89,7 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'emptied-voter-counts',
     // Breaks invariant 41: an emptied voter counts only after readmission
     title: 'a voter that has lost its disk counts like any other',
-    file: 'raft/core/membership/emptied-voters.ts',
+    file: 'raft/core/identity/emptied-voters.ts',
     find: 'message.getRPCHeader().isNew === true && node.known.voters.includes(id)',
     replace: 'false',
     search: 'raft',
@@ -125,7 +125,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'founder-gets-no-list',
     title: 'a founder that no leader has reached takes an emptied voter for another founder',
-    file: 'raft/core/membership/emptied-voters.ts',
+    file: 'raft/core/identity/emptied-voters.ts',
     find: 'if (!wasRemoved && leadership === null) return self.header;',
     replace: 'return self.header;',
     search: 'raft',
@@ -135,7 +135,7 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'old-server-blocks-rebuild',
     title:
       'the founders of a rebuilt cluster learn from an old server that they are emptied voters',
-    file: 'raft/core/membership/emptied-voters.ts',
+    file: 'raft/core/identity/emptied-voters.ts',
     find: 'if (!wasRemoved && leadership === null) return self.header;',
     replace: '',
     search: 'raft',
@@ -144,10 +144,10 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'responder-id-unchecked',
     title: 'a response is accepted from the wrong server',
-    file: 'raft/core/validate/sender-identity.ts',
+    file: 'raft/core/identity/sender-identity.ts',
     find: "(id === '' || id === expectedID) && ",
     replace: '',
     search: 'raft',
-    test: 'raft/core/validate/sender-identity.test.ts',
+    test: 'raft/core/identity/sender-identity.test.ts',
   },
 ];

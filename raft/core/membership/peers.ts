@@ -1,14 +1,14 @@
 /** Keeps a leader's replication state in line with its configuration. */
 import { inConfiguration, type Server } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
+import { awaitsCheck, holdUntilAdded } from '../identity/first-contact.ts';
+import { isUnfound } from '../identity/unfound.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { drainReplication, endReplication } from '../replication/replication.ts';
 import { type Leadership, Progress } from '../state-parts.ts';
-import { awaitsCheck, holdUntilAdded } from './first-contact.ts';
 import { catchUpOf, finishCatchUp, serverNotReadyError } from './new-server.ts';
-import { isUnfound } from './unfound.ts';
 
 const UNFOUND =
   'not contacting a non-voter that was not found when the voters moved, until it calls join(); ' +

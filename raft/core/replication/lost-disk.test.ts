@@ -20,8 +20,8 @@ import {
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { Effects } from '../effect.ts';
-import { appendHeader } from '../membership/emptied-voters.ts';
-import { decodeLists } from '../membership/known-servers.ts';
+import { appendHeader } from '../identity/emptied-voters.ts';
+import { decodeLists } from '../identity/known-servers.ts';
 import { returnToProbe } from './replication.ts';
 
 /** Creates a five-voter leader, with heartbeats sent before and after b acknowledges entry 2. */

@@ -7,12 +7,12 @@ import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { Effects } from '../effect.ts';
 import { updateCampaignGuard } from '../election/campaign-guard.ts';
 import type { Handler } from '../handler.ts';
+import { adoptClusterID, commitClusterID } from '../identity/cluster-id.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
 import type { NodeState } from '../node-state.ts';
 import type { NewSnapshot, RequestID } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
-import { adoptClusterID, commitClusterID } from '../validate/cluster-id.ts';
 import { isNewerThanSnapshot } from '../validate/committed-entries.ts';
 
 function replyToInstallSnapshot(

@@ -9,9 +9,10 @@
  * The entry need not wait for a commit in this term (thesis §4.1), because it changes no quorum and
  * its predecessor is in a snapshot.
  */
+
+import { moveIndexOf } from '../identity/moves.ts';
 import type { Proposal } from '../input.ts';
 import { configurationProposal } from '../membership/configuration-entries.ts';
-import { moveIndexOf } from '../membership/moves.ts';
 import type { NodeState } from '../node-state.ts';
 
 /** Returns the entries that follow a leader's no-op. Call it before the no-op is appended. */

@@ -3,9 +3,9 @@ import type { RequestVoteRequest } from '../../ports/messages.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import type { Effects } from '../effect.ts';
 import { adoptCandidateTerm, type CandidateLogEnd } from '../election/request-vote.ts';
+import { isSameServer, senderOf } from '../identity/sender-identity.ts';
 import type { Now } from '../input.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
-import { isSameServer, senderOf } from './sender-identity.ts';
 
 /**
  * Returns true if the candidate is missing from our configuration and its log is not newer than

@@ -3,8 +3,8 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { inConfiguration } from '../../configuration.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
+import { senderOf } from '../identity/sender-identity.ts';
 import type { NodeState } from '../node-state.ts';
-import { senderOf } from './sender-identity.ts';
 
 /**
  * Returns an error if the sender is a second leader in the current term (§5.2), or null. This can

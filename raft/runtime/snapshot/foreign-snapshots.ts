@@ -1,7 +1,7 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { Configuration, type ServerID } from '../../configuration.ts';
+import { lineageAfterLoss, lineageOf, recoveredClusterID } from '../../core/identity/cluster-id.ts';
 import type { ClusterID } from '../../core/state-parts.ts';
-import { lineageAfterLoss, lineageOf, recoveredClusterID } from '../../core/validate/cluster-id.ts';
 import type { SnapshotMeta, SnapshotStore } from '../../ports/snapshot.ts';
 import {
   IDENTITY,

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { InmemStore } from '../../../store/inmem-store.ts';
-import { KNOWN_SERVERS } from '../../core/membership/known-servers.ts';
+import { KNOWN_SERVERS } from '../../core/identity/known-servers.ts';
 import { readKnownServers } from './read-known-servers.ts';
 
 it.each([

@@ -1,5 +1,5 @@
 import { type Configuration, inConfiguration } from '../../configuration.ts';
-import { KNOWN_SERVERS, type KnownServers, NO_LISTS } from '../../core/membership/known-servers.ts';
+import { KNOWN_SERVERS, type KnownServers, NO_LISTS } from '../../core/identity/known-servers.ts';
 import type { Configurations } from '../../core/node-state.ts';
 import { readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
 

@@ -6,7 +6,7 @@ import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runti
 import { utf8 } from '../../../internal/bytes.ts';
 import { parsePeersJSON } from '../../../store/peers-json.ts';
 import { Configuration } from '../../configuration.ts';
-import { KNOWN_SERVERS } from '../../core/membership/known-servers.ts';
+import { KNOWN_SERVERS } from '../../core/identity/known-servers.ts';
 import type { BatchingFSM, ConfigurationStore } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { KEY_CURRENT_TERM, readRecord, writeRecord } from '../../ports/stable.ts';

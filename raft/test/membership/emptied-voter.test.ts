@@ -4,7 +4,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { newInmemTransportWithTimeout } from '../../../transport/inmem-transport.ts';
 import { bootstrapCluster } from '../../bootstrap.ts';
 import { Configuration } from '../../configuration.ts';
-import { KNOWN_SERVERS } from '../../core/membership/known-servers.ts';
+import { KNOWN_SERVERS } from '../../core/identity/known-servers.ts';
 import { ErrPipelineReplicationNotSupported } from '../../errors.ts';
 import {
   AppendEntriesRequest,

@@ -20,8 +20,8 @@ import type { Effects } from '../effect.ts';
 import { isBehind, type NodeState } from '../node-state.ts';
 import type { Readmission } from '../progress-parts.ts';
 import type { Progress } from '../state-parts.ts';
-import { newerLeftOut } from '../validate/left-out.ts';
 import { decodeLists, encodeLists, NO_LISTS } from './known-servers.ts';
+import { newerLeftOut } from './left-out.ts';
 import { updateKnown } from './update-known.ts';
 
 /** The log message about an emptied voter, from the voter itself, a leader or a candidate. */

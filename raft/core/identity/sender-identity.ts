@@ -14,8 +14,8 @@ import type { PeerName } from '../../ports/transport.ts';
 import type { RPCOutcome } from '../input.ts';
 import { isBehind, type NodeState, type Self } from '../node-state.ts';
 import type { Shown } from '../state-parts.ts';
-import { clusterIDIn, judge } from './identity.ts';
 import { leftOutError } from './left-out.ts';
+import { clusterIDIn, judge } from './rule.ts';
 
 /**
  * Returns the sender of a request. Legacy versions send no ID, and put the address in the message

@@ -7,12 +7,12 @@ import type { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports
 import type { PeerInput, RPCOutcome } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import type { CatchUp, Progress } from '../state-parts.ts';
-import { clusterIDOf } from '../validate/cluster-id.ts';
-import { type FormerMember, isFormerMember } from '../validate/former-members.ts';
-import { clusterIDIn, judge } from '../validate/identity.ts';
-import { isLeftOut } from '../validate/left-out.ts';
-import { isFromThisCluster } from '../validate/sender-identity.ts';
+import { clusterIDOf } from './cluster-id.ts';
 import { isEmptied } from './emptied-voters.ts';
+import { type FormerMember, isFormerMember } from './former-members.ts';
+import { isLeftOut } from './left-out.ts';
+import { clusterIDIn, judge } from './rule.ts';
+import { isFromThisCluster } from './sender-identity.ts';
 
 const RESET_HINT =
   `Stop that server and run "${QUORATE} reset DIR" on it. If it is a Go server, restart it with ` +

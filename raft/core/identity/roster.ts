@@ -17,7 +17,7 @@ import type { PeerName } from '../../ports/transport.ts';
 import type { NodeState } from '../node-state.ts';
 import { majorityOf } from '../quorum.ts';
 import type { Roll, Roster } from '../replication/peer-addresses.ts';
-import { introduce } from '../validate/introductions.ts';
+import { introduce } from './introductions.ts';
 import { formerAddress, isSamePlace, listedAddresses, movedVoters } from './moves.ts';
 
 /** Longer than the wait for the next candidacy. An operator's word must not outlast its command. */

@@ -20,10 +20,10 @@ import type { Handler } from '../handler.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { requestNoop } from '../replication/replication.ts';
 import type { Leadership, Progress } from '../state-parts.ts';
-import { isLeftOut, withoutLeftOut } from '../validate/left-out.ts';
-import { isFromThisCluster } from '../validate/sender-identity.ts';
 import { type Reply, unknownDataReason } from './joining-data.ts';
 import { unlessEmpty } from './known-servers.ts';
+import { isLeftOut, withoutLeftOut } from './left-out.ts';
+import { isFromThisCluster } from './sender-identity.ts';
 import { updateKnown } from './update-known.ts';
 
 /** The number of unfinished joins that are remembered. */

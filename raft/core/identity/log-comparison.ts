@@ -4,8 +4,8 @@ import { inConfiguration, serverOf } from '../../configuration.ts';
 import { NEW_ID_HINT } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { AppendEntriesRequest } from '../../ports/messages.ts';
-import { isSamePlace } from '../membership/moves.ts';
 import type { NodeState } from '../node-state.ts';
+import { isSamePlace } from './moves.ts';
 import { isFromThisCluster, senderOf } from './sender-identity.ts';
 
 /**

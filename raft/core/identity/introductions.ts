@@ -8,10 +8,10 @@ import { MAX_SERVERS, serverOf } from '../../configuration.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import type { EffectOf, Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
-import { isSamePlace } from '../membership/moves.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Shown } from '../state-parts.ts';
-import { clusterIDIn, judge } from './identity.ts';
+import { isSamePlace } from './moves.ts';
+import { clusterIDIn, judge } from './rule.ts';
 
 /**
  * Makes a server known until the members change. Only a seed, a roll call or a listed member may

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { newNode } from '../../../dev/fixtures/core.ts';
 import { type NodeState, setClusterID, setProposedClusterID } from '../node-state.ts';
 import type { Shown } from '../state-parts.ts';
-import { judge, type Verdict } from './identity.ts';
+import { judge, type Verdict } from './rule.ts';
 
 const [X, Y] = ['0123456789abcdef', 'fedcba9876543210'];
 const ELSEWHERE = { id: 'b', address: 'other:1' };

@@ -9,10 +9,10 @@ import {
   RequestVoteRequest,
   type RPCRequest,
 } from '../../ports/messages.ts';
-import { offerRoll } from '../membership/roster.ts';
 import { type NodeState, setClusterID } from '../node-state.ts';
-import { judge } from './identity.ts';
 import { introduce } from './introductions.ts';
+import { offerRoll } from './roster.ts';
+import { judge } from './rule.ts';
 import { requestSenderError } from './sender-identity.ts';
 
 const ELSEWHERE = { id: 'b', address: 'other:1' };
