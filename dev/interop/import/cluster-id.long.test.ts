@@ -21,7 +21,8 @@ async function clusterIDs(cluster: ProcessCluster): Promise<unknown[]> {
 function agreedID(cluster: ProcessCluster): Promise<unknown> {
   return waitFor('one cluster ID', async () => {
     const [first, ...others] = await clusterIDs(cluster);
-    return others.length === 2 && first !== '' && others.every((id) => id === first) && first;
+    const hasAll = others.length === cluster.running().length - 1;
+    return hasAll && first !== '' && others.every((id) => id === first) && first;
   });
 }
 
@@ -73,12 +74,8 @@ function startWriter(cluster: ProcessCluster, key: string) {
   };
 }
 
-it('keeps two migrated clusters with the same server IDs apart when they trade addresses', async () => {
-  const [production, staging] = [
-    await migratedCluster('production'),
-    await migratedCluster('staging'),
-  ];
-  expect(await agreedID(production)).not.toBe(await agreedID(staging));
+/** Trades the addresses of n1, n2 and n3 under writes, and checks that the clusters stay apart. */
+async function tradeAddresses(production: ProcessCluster, staging: ProcessCluster): Promise<void> {
   await using productionWriter = startWriter(production, 'production');
   await using stagingWriter = startWriter(staging, 'staging');
   const sides = [
@@ -113,6 +110,31 @@ it('keeps two migrated clusters with the same server IDs apart when they trade a
       expect(await read(foreign)).toBeFalsy();
     }
   }
+}
+
+it('keeps two migrated clusters with the same server IDs apart when they trade addresses', async () => {
+  const [production, staging] = [
+    await migratedCluster('production'),
+    await migratedCluster('staging'),
+  ];
+  expect(await agreedID(production)).not.toBe(await agreedID(staging));
+  await tradeAddresses(production, staging);
+});
+
+it('keeps them apart while only the one that was migrated first has an ID', async () => {
+  const staging = await migratedCluster('staging');
+  const stagingID = await agreedID(staging);
+  const production = await startCluster(IDS.map(goServer));
+  // A member that runs Go keeps the cluster from getting an ID. This one never leads.
+  const { address } = await production.add(goServer('n4'));
+  await production.start('n4');
+  await production.requestLeader('addNonvoter', { server: 'n4', address });
+  await compact(production, 'production');
+  for (const id of IDS) await migrate(production, id, '--cluster');
+  await tradeAddresses(production, staging);
+  expect(await clusterIDs(production)).toEqual(['', '', '', undefined]);
+  await migrate(production, 'n4', '--cluster');
+  expect(await agreedID(production)).not.toBe(stagingID);
 });
 
 it('keeps the ID through a return to Go that leaves one server with it', async () => {
