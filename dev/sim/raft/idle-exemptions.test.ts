@@ -2,17 +2,11 @@ import { expect, it } from 'vitest';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { Configuration } from '../../../raft/configuration.ts';
 import { ErrLeadershipLost } from '../../../raft/errors.ts';
-import { exemptionForLoss, exemptionForRefusal } from './idle-exemptions.ts';
+import { exemptionForData, exemptionForLoss, exemptionForOldID } from './idle-exemptions.ts';
 
 const VOTERS = new Configuration(['a', 'b', 'c'].map((id) => ({ id, address: id })));
-const NEWCOMER = {
-  hasGoServers: true,
-  isAfterRecovery: false,
-  onlyOneHasClusterID: false,
-  neitherHasClusterID: false,
-  hasOrphanedEntries: false,
-  oldClusterID: null,
-};
+const NEWCOMER = { bothHaveClusterID: false, mayBeUnrecorded: false, hasOrphanedEntries: false };
+const notReady = (text: string) => new RaftError('ERR_SERVER_NOT_READY', text);
 
 it.each([
   { kind: 'transfer leadership to', id: 'b', survivors: ['a', 'b'], expected: null },
@@ -26,31 +20,24 @@ it.each([
 });
 
 it('excuses only the cluster mismatch of a server from before a recovery', () => {
-  const old = { ...NEWCOMER, oldClusterID: '0a' };
-  const mismatch = new RaftError('ERR_SERVER_NOT_READY', 'server "d" belongs to cluster 0a.');
-  const timeout = new RaftError('ERR_SERVER_NOT_READY', 'no response');
-  expect(exemptionForRefusal(mismatch, old)).toBe('old-cluster-id');
-  expect(exemptionForRefusal(timeout, old)).toBeNull();
-  expect(exemptionForRefusal(ErrLeadershipLost, old)).toBeNull();
-  expect(exemptionForRefusal(mismatch, { ...old, oldClusterID: '0b' })).toBeNull();
-  expect(exemptionForRefusal(mismatch, { ...old, oldClusterID: null })).toBeNull();
+  const mismatch = notReady('server "d" belongs to cluster 0a.');
+  expect(exemptionForOldID(mismatch, '0a')).toBe('old-cluster-id');
+  expect(exemptionForOldID(mismatch, '0b')).toBeNull();
+  expect(exemptionForOldID(notReady('no response'), '0a')).toBeNull();
+  expect(exemptionForOldID(ErrLeadershipLost, '0a')).toBeNull();
 });
 
 it.each([
-  [{}, null],
-  [{ onlyOneHasClusterID: true }, 'no-cluster-id'],
-  [{ onlyOneHasClusterID: true, hasGoServers: false }, null],
-  [{ onlyOneHasClusterID: true, hasGoServers: false, isAfterRecovery: true }, 'no-cluster-id'],
-  [{ neitherHasClusterID: true, hasOrphanedEntries: true, hasGoServers: false }, null],
-  [{ neitherHasClusterID: true }, null],
-  [{ hasOrphanedEntries: true }, null],
-  [{ neitherHasClusterID: true, hasOrphanedEntries: true }, 'interrupted-join'],
-])('excuses refused data only if its origin cannot be verified (%j)', (known, expected) => {
-  const newcomer = { ...NEWCOMER, ...known };
-  const refusal = new RaftError('ERR_SERVER_NOT_READY', 'Run "quorate reset DIR" on that server');
-  const timeout = new RaftError('ERR_SERVER_NOT_READY', 'no response');
-  const notEmpty = new RaftError('ERR_SERVER_NOT_READY', 'expected an empty server');
-  expect(exemptionForRefusal(notEmpty, newcomer)).toBe(expected);
-  expect(exemptionForRefusal(refusal, newcomer)).toBe(expected);
-  expect(exemptionForRefusal(timeout, newcomer)).toBeNull();
+  [{}, null, null],
+  [{ mayBeUnrecorded: true }, 'unrecorded-join', 'unrecorded-join'],
+  [{ hasOrphanedEntries: true }, null, 'interrupted-join'],
+  [{ mayBeUnrecorded: true, hasOrphanedEntries: true, bothHaveClusterID: true }, null, null],
+])('excuses refused data only if its origin cannot be verified (%j)', (known, ...expected) => {
+  const errors = [
+    notReady('expected an empty server, found entries up to 5'),
+    notReady('its entry 5 conflicts. Run "quorate reset DIR"'),
+    notReady('no response'),
+  ];
+  const exemptions = errors.map((error) => exemptionForData(error, { ...NEWCOMER, ...known }));
+  expect(exemptions).toEqual([...expected, null]);
 });

@@ -5,6 +5,7 @@ import { drawProfile } from '../../../testing/sim/world/profile.ts';
 import { newRaftCluster } from '../../../testing/sim/world/raft-program.ts';
 import { newWorld } from '../../../testing/sim/world/world.ts';
 import { IdleOperator } from './idle-operator.ts';
+import { OlderReleases } from './older-releases.ts';
 import { ObservedVoters } from './operator/observed-voters.ts';
 import { Recoveries } from './operator/recoveries.ts';
 import { Replacements } from './operator/replacements.ts';
@@ -29,7 +30,13 @@ async function countAttempts(indexes: readonly number[], success = false): Promi
   };
   const timing = { electionTimeoutMs: 100, sleep, waitFor: async () => false, progress: () => 0 };
   const replacements = new Replacements('never', new ObservedVoters(world.checker));
-  await new IdleOperator(cluster, new Recoveries(), replacements, timing).check();
+  await new IdleOperator(
+    cluster,
+    new Recoveries(),
+    replacements,
+    new OlderReleases(world),
+    timing,
+  ).check();
   expect(world.checker.violation?.invariant).toBe('liveness');
   return attempts;
 }
