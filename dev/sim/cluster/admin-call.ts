@@ -6,6 +6,7 @@ import type { ServerAddress } from '../../../raft/configuration.ts';
 import { openPort } from '../../../testing/sim/network/sim-stream-layer.ts';
 import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { World } from '../../../testing/sim/world/world.ts';
+import { resolveAlias } from './aliases.ts';
 
 /** Sends an admin request from another machine, as the CLI does. */
 export async function adminCall<Params, Result>(
@@ -19,6 +20,6 @@ export async function adminCall<Params, Result>(
   const port = { process, address: 'sim:operator', random: seededRandom(1), isSmooth: true };
   const client = new AdminClient(dialerOver(openPort(network, port)), process, '');
   const request = { kind, body: encodeBody(params), timeoutMs };
-  const response = await client.call(address, request).finally(() => client.close());
+  const response = await client.call(resolveAlias(address), request).finally(() => client.close());
   return decodeBody(name, response, readResult);
 }

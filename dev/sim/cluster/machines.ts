@@ -1,27 +1,47 @@
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
+import { KNOWN_SERVERS } from '../../../raft/core/identity/known-servers.ts';
+import { parseRecord } from '../../../raft/ports/stable.ts';
 import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import type { CrashKind } from '../../../testing/sim/disk/disk.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { copyDisk } from '../replica/platform/drill.ts';
+import type { AddressBook, Stay, Tenant } from './address-book.ts';
 import type { RunningServer } from './scripted-cluster.ts';
 
 /** A machine that runs a server. Its `id` is the machine's name; see {@link Machines.idOf}. */
 export type Host = SimNode<RunningServer>;
 
-/** Knows which server each machine runs, and where. */
-export class Machines {
+/** True if a server guards moves from its start, however late it calls `serveCluster`. */
+export function hasStoredGuard({ stableDisk }: SimNode): boolean {
+  const stored = stableDisk.visible.bytes(KNOWN_SERVERS.name);
+  return stored !== null && parseRecord(KNOWN_SERVERS, stored)?.guardsMoves === true;
+}
+
+/** A machine, and its next address. */
+export interface Move {
+  readonly host: Host;
+  readonly address: ServerAddress;
+}
+
+/** Knows which server each machine of one cluster runs, and where. */
+export class Machines implements Tenant {
   readonly hosts: SupervisedCluster<RunningServer>;
+  readonly addresses: AddressBook;
   /** The servers that do not ask for a vote. */
   readonly nonvoters = new Set<ServerID>();
   /** The voters whose machine is lost, and which stay members. */
   readonly dead = new Set<ServerID>();
+  /** The members that run nowhere, until an operator has removed them. */
+  readonly absent = new Set<ServerID>();
   /** The machines that have taken a lost one's address, until they have joined. */
   readonly successors = new Set<SimNode>();
   /** The servers of which a copy has ever run. */
   readonly copied = new Set<ServerID>();
   /** The machines whose server is to leave, until it has. */
   readonly leaving = new Set<SimNode>();
+  /** The machines whose process began as a plain node, until it has joined. */
+  readonly plain = new Set<NodeView>();
   /** The machine that runs a Go server. It keeps its address and its disk. */
   go: Host | null = null;
   readonly #ids = new Map<NodeView, ServerID>();
@@ -29,8 +49,17 @@ export class Machines {
   readonly #left = new Set<ServerAddress>();
   #serial = 0;
 
-  constructor(hosts: SupervisedCluster<RunningServer>) {
+  constructor(hosts: SupervisedCluster<RunningServer>, addresses: AddressBook) {
     this.hosts = hosts;
+    this.addresses = addresses;
+  }
+
+  get hasClusterID(): boolean {
+    return this.go === null && this.hosts.nodes.every(({ knowsCluster }) => knowsCluster);
+  }
+
+  get hasGoServer(): boolean {
+    return this.go !== null;
   }
 
   /** The machines of the servers that ask for a vote. */
@@ -43,11 +72,28 @@ export class Machines {
     return this.hosts.nodes.filter((host) => host !== this.go);
   }
 
-  /** The addresses that were in use once, and are free now. */
-  get vacant(): ServerAddress[] {
+  /** The addresses that this cluster has left. Another cluster may be there by now. */
+  get former(): ServerAddress[] {
     return [...this.#left].filter(
       (one) => !this.hosts.nodes.some(({ address }) => address === one),
     );
+  }
+
+  /** The addresses that this cluster was the last to use, and that are free now. */
+  get vacant(): ServerAddress[] {
+    return this.former.filter((address) => !this.addresses.isTakenFrom(this, address));
+  }
+
+  /** Adds a machine with an empty disk, without starting it. */
+  add(name: string, id = name): Host {
+    const host = this.hosts.add(name);
+    this.#ids.set(host, id);
+    this.addresses.book([this.stayOf({ host, address: host.address })]);
+    return host;
+  }
+
+  stayOf({ host, address }: Move): Stay {
+    return { cluster: this, id: this.idOf(host), address };
   }
 
   /** Returns the ID of the server on a machine. */
@@ -60,18 +106,33 @@ export class Machines {
     return this.hosts.nodes.filter((host) => this.idOf(host) === id);
   }
 
-  /** Returns a name or an address that has not been used. */
+  /** Returns a name that has not been used. */
   newName(prefix: string): string {
     this.#serial += 1;
     return prefix + this.#serial;
   }
 
-  /** Stops a machine, and changes its address. The old one is silent after a power loss. */
-  relocate(host: Host, address: ServerAddress, kind: CrashKind): void {
+  /** Returns an address that no cluster has used. */
+  newAddress(): ServerAddress {
+    return this.newName(`${this.hosts.world.site}:moved`);
+  }
+
+  /** Restarts a machine at an address that is booked. The old one is silent after a power loss. */
+  relocate({ host, address }: Move, kind: CrashKind, downMs: number): void {
+    const { hosts } = this;
     host.crash(kind);
     if (!this.copied.has(this.idOf(host))) this.#left.add(host.address);
-    this.hosts.world.write?.(host.id, `moves from ${host.address} to ${address}`);
+    hosts.world.write?.(host.id, `moves from ${host.address} to ${address}`);
     host.address = address;
+    hosts.later(downMs, () => {
+      if (hosts.nodes.includes(host)) host.start();
+    });
+  }
+
+  /** Records that a machine's `join` has succeeded. */
+  joined(host: SimNode): void {
+    this.successors.delete(host);
+    this.plain.delete(host);
   }
 
   /** Loses a voter's machine, whose address others may take. */
@@ -97,11 +158,20 @@ export class Machines {
     successor.start();
   }
 
+  /** Gives up a server's data, and starts an empty one in its stead. Its ID must still be removed. */
+  reset(host: Host): void {
+    const id = this.idOf(host);
+    this.retire(host);
+    this.absent.add(id);
+    const successor = this.add(this.newName('new'));
+    if (this.nonvoters.has(id)) this.nonvoters.add(successor.id);
+    successor.start();
+  }
+
   /** Adds a machine with a copy of another's disk, at a new address, without starting it. */
   copy(original: Host): Host {
     const id = this.idOf(original);
-    const copy = this.hosts.add(this.newName(`${id}-copy`));
-    this.#ids.set(copy, id);
+    const copy = this.add(this.newName(`${id}-copy`), id);
     this.copied.add(id);
     copyDisk(original, copy);
     return copy;

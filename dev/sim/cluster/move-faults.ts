@@ -169,20 +169,19 @@ export class MoveFaults {
     // A stale copy at an address that its ID has had is a rolled-back disk, which nothing detects.
     const reuses = (host: Host): boolean => !this.#hasCopy(host) && this.#random.next() < 0.3;
     const addresses = movers.map(
-      (host) => (reuses(host) ? vacant.pop() : undefined) ?? this.#machines.newName('sim:moved'),
+      (host) => (reuses(host) ? vacant.pop() : undefined) ?? this.#machines.newAddress(),
     );
     return this.#move(movers, addresses);
   }
 
   #move(movers: readonly Host[], addresses: readonly ServerAddress[]): boolean {
-    const { hosts } = this.#machines;
+    const machines = this.#machines;
+    const moves = movers.map((host, at) => ({ host, address: addresses[at] ?? host.address }));
+    if (!machines.addresses.book(moves.map((move) => machines.stayOf(move)))) return false;
     const kind = this.#crashKind();
     const maxDownMs = oneOf(this.#random, [0, 100, 1000]);
-    for (const [at, host] of movers.entries()) {
-      this.#machines.relocate(host, addresses[at] ?? host.address, kind);
-      hosts.later(randomInteger(this.#random, 0, maxDownMs), () => {
-        if (hosts.nodes.includes(host)) host.start();
-      });
+    for (const move of moves) {
+      machines.relocate(move, kind, randomInteger(this.#random, 0, maxDownMs));
     }
     return movers.length > 0;
   }

@@ -1,20 +1,27 @@
 import type { AdminStatus } from '../../../addons/admin/admin-status.ts';
+import { adviceText } from '../../../addons/admin/diagnosis/advice.ts';
 import { GONE_TIMEOUT_MS, NAME_GONE } from '../../../addons/admin/requests/gone.ts';
 import { CHANGE_MEMBERS, TRANSFER } from '../../../addons/admin/requests/members.ts';
 import { STATUS } from '../../../addons/admin/requests/status.ts';
 import type { Random } from '../../../internal/random.ts';
-import { type ServerAddress, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
+import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import { adminCall } from './admin-call.ts';
 import type { GoneVoters } from './gone-voters.ts';
 import type { Machines } from './machines.ts';
+import { diagnose, STATUS_TIMEOUT_MS } from './status.ts';
 
 const PAUSE_MS = 700;
-const STATUS_TIMEOUT_MS = 1000;
 /** How long the operator waits before stopping a Go voter, or starting it again. */
 const PATIENCE_MS = 10_000;
+/** How likely the operator is to remove an absent member at one look, while the faults last. */
+const REMOVAL_CHANCE = 0.15;
+/** The findings about a member that refuses its leader. */
+const REFUSALS = ['leader-without-id', 'member-without-id', 'moved-without-id'];
+/** How often the operator tries the first advice for such a member, before the last resort. */
+const MAX_TRANSFERS = 3;
 
 /** Does what `status` and the manual advise, and nothing else. */
 export class ClusterOperator {
@@ -26,6 +33,8 @@ export class ClusterOperator {
   readonly #random: Random;
   /** When the operator last saw a leader that is not the Go server, or stopped or started that. */
   #progressAtMs = 0;
+  /** How often `status` has reported each member's refusal since the faults ended. */
+  readonly #refusals = new Map<ServerID, number>();
 
   constructor(machines: Machines, gone: GoneVoters, count: (what: string) => void) {
     const { scheduler, randomFor } = machines.hosts.world;
@@ -81,9 +90,11 @@ export class ClusterOperator {
     const { world } = this.#machines.hosts;
     const status = await adminCall(world, address, STATUS, null, STATUS_TIMEOUT_MS);
     const { clusterID, term, configurationIndex, rollCall, members, unfound } = status;
-    if (!this.isOnCall) return;
+    // The server may have moved meanwhile, and a server of another cluster may have answered.
+    if (!this.isOnCall || !this.#machines.served.some((host) => host.address === address)) return;
     if (rollCall?.hasMajority) return this.#nameGone(address, clusterID, rollCall.missing);
-    if (status.leader === '' && clusterID !== '') return this.#introduceLeader(status);
+    if (await this.#removeAbsent(address, status)) return;
+    if (status.leader === '') await this.#endRefusal(status);
     const lost = members.find(({ id }) => unfound.includes(id));
     const [host] = this.#machines.hostsOf(lost?.id ?? '');
     // A join that is still pending needs no help.
@@ -94,24 +105,54 @@ export class ClusterOperator {
     this.#count('unfound non-voter');
   }
 
-  /** Follows `leader-without-id`: lets a voter lead that the holder of the ID knows. */
-  async #introduceLeader(holder: AdminStatus): Promise<void> {
-    const { world } = this.#machines.hosts;
-    for (const { address, reason } of holder.rejectedPeers) {
-      if (reason !== 'cluster-mismatch') continue;
-      const leader = await adminCall(world, address, STATUS, null, STATUS_TIMEOUT_MS);
-      const { role, clusterID, term, configurationIndex } = leader;
-      const known = leader.members.filter(
-        ({ id, address, suffrage }) =>
-          suffrage === ServerSuffrage.Voter &&
-          id !== holder.id &&
-          holder.members.some((one) => one.id === id && one.address === address),
-      );
-      const id = oneOf(this.#random, known)?.id;
-      if (role !== 'Leader' || clusterID !== '' || id === undefined) continue;
-      const transfer = { id, clusterID, term, configurationIndex };
+  /** Removes a member that runs nowhere, as `no-cluster-id` and a reset advise, sooner or later. */
+  async #removeAbsent(leader: ServerAddress, status: AdminStatus): Promise<boolean> {
+    const { absent, hosts } = this.#machines;
+    const { role, clusterID, term, configurationIndex, commitIndex, members } = status;
+    const [id] = absent;
+    if (role !== 'Leader' || id === undefined) return false;
+    if (!hosts.faultsHaveEnded && this.#random.next() >= REMOVAL_CHANCE) return false;
+    const address = members.find((member) => member.id === id)?.address;
+    if (address !== undefined) {
+      const change = {
+        action: 'remove',
+        id,
+        address,
+        clusterID,
+        term,
+        configurationIndex,
+      } as const;
+      await adminCall(hosts.world, leader, CHANGE_MEMBERS, change, STATUS_TIMEOUT_MS);
+    } else if (configurationIndex > commitIndex) return false;
+    absent.delete(id);
+    this.#count('removed absent member');
+    return true;
+  }
+
+  /** Follows the finding about a member that refuses its leader: a transfer, or else a reset. */
+  async #endRefusal({ id, rejectedPeers }: AdminStatus): Promise<void> {
+    const machines = this.#machines;
+    const { world, faultsHaveEnded } = machines.hosts;
+    const leader = machines.served.find(
+      (host) => host.isLeader && rejectedPeers.some(({ address }) => address === host.address),
+    );
+    if (leader === undefined) return;
+    const { findings, clusterID, term, configurationIndex } = await diagnose(world, leader.address);
+    const finding = findings.find((one) => one.id === id && REFUSALS.includes(one.code));
+    if (finding === undefined) return;
+    const advice = finding.advice.map(adviceText).join('; ');
+    world.write?.('--', `${finding.code}: ${advice}`);
+    this.#count(finding.code);
+    const reports = (this.#refusals.get(id) ?? 0) + Number(faultsHaveEnded);
+    this.#refusals.set(id, reports);
+    const [, address, target] = /transfer (\S+) (\S+)`/.exec(advice) ?? [];
+    const [host] = machines.hostsOf(id);
+    if (reports > MAX_TRANSFERS && host !== undefined && advice.includes(`reset ${id}`)) {
+      machines.reset(host);
+      this.#count('reset');
+    } else if (address !== undefined && target !== undefined) {
+      const transfer = { id: target, clusterID, term, configurationIndex };
       await adminCall(world, address, TRANSFER, transfer, STATUS_TIMEOUT_MS);
-      this.#count('leader without an ID');
     }
   }
 

@@ -22,6 +22,7 @@ import {
   voterIDs,
 } from '../../../testing/sim/checker/reference-rules.ts';
 import type { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
+import { resolveAlias } from './aliases.ts';
 import type { GoneVoters } from './gone-voters.ts';
 
 /** A server at one address. */
@@ -33,8 +34,8 @@ interface Place {
 /** What the rule needs to know about a run. */
 export interface RuleContext {
   idOf(machine: NodeView): ServerID;
-  /** True for a Go server, which counts a plain majority. */
-  isGo(machine: NodeView | undefined): boolean;
+  /** True if a server may count a plain majority, because it runs Go or is new to `serveCluster`. */
+  isPlain(machine: NodeView): boolean;
   readonly gone: GoneVoters;
 }
 
@@ -53,6 +54,10 @@ function lists({ servers }: Configuration, { id, address }: Place): boolean {
   return servers.some((server) => server.id === id && server.address === address);
 }
 
+function isListedAt({ servers }: Configuration, { id, address }: Place): boolean {
+  return servers.some((server) => server.id === id && resolveAlias(server.address) === address);
+}
+
 function describe(places: readonly Place[]): string {
   return places.map(({ id, address }) => `${id} at ${address}`).join(', ');
 }
@@ -66,6 +71,8 @@ class QuorumRule {
   readonly #departures: (Place & { readonly image: DiskImage })[] = [];
   /** The voters, by term and candidate's address. */
   readonly #votes = new Map<string, Place[]>();
+  /** The terms whose leader may count a plain majority. */
+  readonly #plainTerms = new Set<number>();
 
   constructor(facts: Facts, context: RuleContext) {
     this.#facts = facts;
@@ -92,6 +99,7 @@ class QuorumRule {
 
   /** Returns what is wrong with an election, or null. */
   judgeElection(node: NodeView, term: number): string | null {
+    if (this.#context.isPlain(node)) this.#plainTerms.add(term);
     const [latest] = this.#facts.configurationsOf(node, 1);
     if (latest === undefined) return null;
     const { index, configuration } = latest;
@@ -161,11 +169,10 @@ class QuorumRule {
     agreed: readonly Place[],
   ) {
     const hasAgreed = (id: ServerID): boolean => agreed.some((place) => place.id === id);
-    const leader = this.#facts.node(this.#facts.leaderOf(term) ?? '');
-    if (this.#context.isGo(leader)) return hasMajority(configuration, hasAgreed);
+    if (this.#plainTerms.has(term)) return hasMajority(configuration, hasAgreed);
     const counts = (id: ServerID): boolean =>
       !moving.some((place) => place.id === id) &&
-      agreed.some((place) => place.id === id && lists(configuration, place));
+      agreed.some((place) => place.id === id && isListedAt(configuration, place));
     if (hasMajority(configuration, counts)) return true;
     const isAll = voterIDs(configuration).every(
       (id) => hasAgreed(id) || this.#context.gone.excusedIn(term).includes(id),

@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import { CallHistory } from './call-history.ts';
+import { clustersApart } from './clusters-apart.ts';
 import { GoneVoters } from './gone-voters.ts';
+import { startImported } from './imported-server.ts';
 import { plainMajority } from './plain-majority.ts';
 import { runCluster } from './run.ts';
 import { ScriptedCluster } from './scripted-cluster.ts';
@@ -16,7 +18,15 @@ it('violates no invariant under random faults', async () => {
   const faults = ['dead-voter', 'replaced-disk', 'long-pause', 'long-isolate'];
   const changes = ['left', 'restore', 'migrated', 'beside Go'];
   const calls = ['reads', 'writes applied', 'writes not-applied', 'writes unknown'];
-  expect([...seen]).toEqual(expect.arrayContaining([...moves, ...faults, ...changes, ...calls]));
+  const identity = [
+    'taken-address',
+    'traded-addresses',
+    'founders',
+    'aliases',
+    'late serveCluster',
+  ];
+  const all = [...moves, ...faults, ...changes, ...calls, ...identity];
+  expect([...seen]).toEqual(expect.arrayContaining(all));
 });
 
 it('reproduces a run from its seed, with or without tracing', async () => {
@@ -54,6 +64,24 @@ it.each([
     expect(a.raft.commitIndex() < a.raft.lastIndex()).toBe(waits);
   },
 );
+
+it.each([
+  ['', ['c stores staging/1']],
+  ['0123456789abcdef', []],
+])('finds whether a cluster of "%s" captures a server without an ID', async (clusterID, found) => {
+  const sim = new ScriptedCluster();
+  const staging = { members: 'a b c', site: 'staging-', clusterID };
+  const [a, b] = [await startImported(sim, 'a', staging), await startImported(sim, 'b', staging)];
+  const c = await startImported(sim, 'c', { members: 'a b c' });
+  const problems = new Set<string>();
+  const own = { name: 'prod', hosts: { nodes: [c.host] } };
+  const other = { name: 'staging', hosts: { nodes: [a.host, b.host] } };
+  sim.world.checker.watch(clustersApart(own, other, (problem) => problems.add(problem)));
+  await sim.restart(c, 'sim:staging-c');
+  await sim.call(a, () => a.apply('staging/1'));
+  await sim.run(2000);
+  expect([...problems].slice(0, 1)).toEqual(found);
+});
 
 it('excuses a voter that was named as gone from one election and its move', () => {
   const gone = new GoneVoters();

@@ -10,6 +10,7 @@ import {
   type ServerID,
   ServerSuffrage,
 } from '../../../raft/configuration.ts';
+import { hasCode } from '../../../raft/errors.ts';
 import type { ApplyFuture } from '../../../raft/future.ts';
 import { SnapshotVersionMax } from '../../../raft/ports/snapshot.ts';
 import { KEY_CURRENT_TERM } from '../../../raft/ports/stable.ts';
@@ -27,6 +28,7 @@ import { newNetworkTransportWithConfig } from '../../../transport/network/new-ne
 import { copyDisk } from '../replica/platform/drill.ts';
 import { SCRIPTED_PROFILE } from '../replica/profiles.ts';
 import { adminCall } from './admin-call.ts';
+import { resolveAlias } from './aliases.ts';
 import { goTransport } from './go-transport.ts';
 import { backupAt, ListFSM, type Respond } from './list-fsm.ts';
 
@@ -45,7 +47,11 @@ export interface ServerOptions {
   /** Splits its streams at random, and applies backpressure. Default: false. */
   readonly isFragmented?: boolean;
   /** What an empty server imports as its first snapshot. One from Go has no cluster ID. */
-  readonly imports?: { readonly members: Configuration; readonly clusterID: string } | undefined;
+  readonly imports?:
+    | { readonly members: Configuration; readonly clusterID: string; readonly term?: number }
+    | undefined;
+  /** What an empty server passes to `bootstrapCluster`. */
+  readonly bootstraps?: Configuration | undefined;
 }
 
 /** One process of a Raft node that calls `serveCluster`. */
@@ -85,7 +91,7 @@ export class RunningServer implements RunningProgram {
       stream: {
         accept: async () => Object.assign(await port.accept(), { origin: { kind: 'member' } }),
         addr: () => advertise,
-        dial: (...target) => port.dial(...target),
+        dial: (target, ...rest) => port.dial(resolveAlias(target), ...rest),
         close() {
           if (endpoint !== undefined) world.network.unlisten(address, endpoint);
           return port.close();
@@ -108,8 +114,8 @@ export class RunningServer implements RunningProgram {
     const fsm = new ListFSM(options.respond);
     const parts = { config, fsm, logs: store, stable: store, snaps, trans, limits: profile.limits };
     if (options.imports !== undefined && (await snaps.list()).length === 0) {
-      const { members, clusterID } = options.imports;
-      await store.setUint64(KEY_CURRENT_TERM, 1);
+      const { members, clusterID, term = 1 } = options.imports;
+      await store.setUint64(KEY_CURRENT_TERM, term);
       const sink = await snaps.create(SnapshotVersionMax, 1, 1, members, 1, trans, clusterID);
       await sink.write(backupAt(0));
       await sink.close();
@@ -121,8 +127,22 @@ export class RunningServer implements RunningProgram {
     };
     const server = new RunningServer(host, process, await Raft.start({ ...parts, ...asGo }), fsm);
     if (serves === 'admin') serveAdmin(server.raft);
-    if (serves === 'cluster') server.#cluster = serveCluster(server.raft);
+    if (serves === 'cluster') server.serveCluster();
+    if (options.bootstraps !== undefined) {
+      const error = await server.raft.bootstrapCluster(options.bootstraps).error();
+      if (error !== null && !hasCode(error, 'ERR_CANT_BOOTSTRAP')) throw error;
+    }
     return server;
+  }
+
+  /** Calls `serveCluster` late, for a server that was started to serve nothing. */
+  serveCluster(): void {
+    this.#cluster = serveCluster(this.raft);
+  }
+
+  /** True once it has called `serveCluster`. */
+  get isServing(): boolean {
+    return this.#cluster !== null;
   }
 
   get cluster(): ClusterMember {
@@ -143,7 +163,7 @@ export class RunningServer implements RunningProgram {
   }
 
   apply(command: string, timeout?: Timeout): ApplyFuture {
-    return this.cluster.apply(utf8(command), timeout);
+    return (this.#cluster ?? this.raft).apply(utf8(command), timeout);
   }
 
   close(): Promise<void> {

@@ -40,9 +40,14 @@ export class Service {
     this.#name = name;
     this.#context = context;
     this.#random = server.host.newRandom();
-    void this.#join().then(() => this.leaveIfAsked());
+    if (server.isServing) this.join();
     const clients = context.isBusy ? BUSY_CLIENTS : 1;
     for (let client = 0; client < clients; client += 1) void this.#runClient();
+  }
+
+  /** Joins the cluster. The server must have called `serveCluster`. */
+  join(): void {
+    void this.#join().then(() => this.leaveIfAsked());
   }
 
   /** Writes, and returns whether the command was applied. */
@@ -77,17 +82,19 @@ export class Service {
   }
 
   async #join(): Promise<void> {
-    const { cluster, id, host } = this.server;
+    const { raft, cluster, id, host } = this.server;
     const { machines, history, violated } = this.#context;
     const nonvoter = machines.nonvoters.has(id);
     const current = (): ServerAddress[] => machines.hosts.nodes.map(({ address }) => address);
-    const stale = this.#random.next() < 0.3 ? machines.vacant.slice(-2) : [];
+    // An empty server joins whichever cluster its seeds lead to.
+    const former = raft.lastIndex() > 1 ? machines.former : machines.vacant;
+    const stale = this.#random.next() < 0.3 ? former.slice(-2) : [];
     // No service should do this on every start, but it must never create a second cluster.
     if (!nonvoter) void cluster.init(current, 0);
     const options = { nonvoter, replace: machines.successors.has(host) };
     const error = await cluster.join(() => [...current(), ...stale], options).error();
     this.server.hasJoined = error === null;
-    if (error === null) machines.successors.delete(host);
+    if (error === null) machines.joined(host);
     else if (error.code === 'ERR_REMOVED' && machines.leaving.has(host)) this.#context.left();
     else if (error.code === 'ERR_ID_IN_USE' && machines.copied.has(id))
       history.count('refused copy');
@@ -113,7 +120,7 @@ export class Service {
     const random = this.#random;
     if (isBulk) return this.write(3000);
     const timeout = this.#drawTimeout();
-    if (random.next() < 0.4) return this.read(timeout);
+    if (this.server.isServing && random.next() < 0.4) return this.read(timeout);
     // The largest exceeds the leader's limit.
     return this.write(timeout, oneOf(random, [0, 0, 0, 0, 0, 0, 200, 3000, 5000]));
   }
