@@ -9,14 +9,24 @@ export function anchorRows(html: string): string {
   return html.replace(row, '<tr id="$1"><td>');
 }
 
-/** Links inline code that matches a key of `targets`. URLs are relative to the site root. */
+/**
+ * Links inline code that matches a key of `targets`, except to the page or table row that it is in.
+ * URLs are relative to the site root.
+ */
 export function linkNames(url: string, html: string, targets: ReadonlyMap<string, string>): string {
   const linkOrName = /<a\s.*?<\/a>|<code>([^<]+)<\/code>/gs;
-  return html.replace(linkOrName, (whole, name: string | undefined) => {
-    const target = targets.get(name ?? '');
-    if (target === undefined || target === url) return whole;
-    return `<a href="${posix.relative(posix.dirname(url), target)}">${whole}</a>`;
-  });
+  const linkPart = (part: string): string => {
+    const row = /^<tr id="([^"]+)"/.exec(part)?.[1];
+    return part.replace(linkOrName, (whole, name: string | undefined) => {
+      const target = targets.get(name ?? '');
+      if (target === undefined || target === url || name === row) return whole;
+      return `<a href="${posix.relative(posix.dirname(url), target)}">${whole}</a>`;
+    });
+  };
+  return html
+    .split(/(?=<tr id="|<\/tr>)/)
+    .map(linkPart)
+    .join('');
 }
 
 /** Links the error code that begins an anchored row to the page in `classes`, if it has one. */

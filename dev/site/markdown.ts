@@ -15,7 +15,7 @@ function keepCodeInHeadings({ tokens }: { tokens: Token[] }): void {
   }
 }
 
-/** Labels each cell after a row's first with its column heading, which site.css shows on phones. */
+/** Labels each cell after a row's first with its column heading, which site.css shows in cards. */
 function labelCells({ tokens }: { tokens: Token[] }): void {
   let headings: string[] = [];
   let column = 0;
