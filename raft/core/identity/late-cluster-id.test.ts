@@ -25,9 +25,10 @@ import {
   ServerSuffrage,
 } from '../../configuration.ts';
 import { type Log, LogType } from '../../ports/log.ts';
-import { AppendEntriesResponse } from '../../ports/messages.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import { type NodeState, setClusterID } from '../node-state.ts';
+import { requestSenderError } from './sender-identity.ts';
 
 const X = '0123456789abcdef';
 const Y = 'fedcba9876543210';
@@ -166,4 +167,18 @@ it('asks for an ID only while no entry of its log proposes one', () => {
   const asked = [entry(10, 2), proposal(3), entry(10, 4)].map((log) => asksAfter(log));
   expect([...asked, asksAfter(proposal(5), 10)]).toEqual([true, false, true, false]);
   expect(node.clusterID).toBe(X);
+});
+
+it('does not pass for a Go leader while its proposal is uncommitted', () => {
+  const node = migratedLeader();
+  answer(node, 'b', '');
+  expect(answer(node, 'c', '')).toEqual([NEW]);
+  const foreign = newNode({ id: 'b', servers: voters('b', 'x'), log: [1, 1] });
+  setClusterID(foreign, Y);
+  const heartbeat = new AppendEntriesRequest({ rpcHeader: node.self.header, term: 9 });
+  expect(requestSenderError(foreign, heartbeat, 0)?.code).toBe('ERR_CLUSTER_MISMATCH');
+  // As a follower, it must not ask the next leader for a second ID.
+  const request = appendRequestFrom('b', { term: 9 });
+  const out = step(node, { kind: 'appendEntries', request, requestID: 1 });
+  expect(singleEffect(out, 'reply').reply.rpcHeader.needsClusterID).toBeUndefined();
 });

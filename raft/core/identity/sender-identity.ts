@@ -117,7 +117,9 @@ export function requestSenderError(node: NodeState, request: RPCRequest, nowMs: 
     leftOut ?? (verdict === 'wait' ? unknownSenderError(node, sender, request) : null);
   if (foreign !== null) {
     node.rejectedPeers.record(sender, 'cluster-mismatch', nowMs);
-    const text = `rejecting messages from ${leftOut ? 'another cluster' : 'an unknown server'}`;
+    const text = leftOut
+      ? 'rejecting messages from another cluster'
+      : 'rejecting messages from an unknown server';
     node.limitedLogger.error(`foreign ${sender.id}`, nowMs, { error: foreign }, text);
     return foreign;
   }
