@@ -11,6 +11,7 @@ import { RECOVERY, writeRecord } from '../../../raft/ports/stable.ts';
 type Member = SimulatedReplica<Register>;
 
 const MISMATCH = { code: 'ERR_MEMBERSHIP_MISMATCH' };
+const SLOW_CATCH_UP = { maxAppendEntries: 1, snapshotThreshold: 10_000 };
 const peersAt = (site: string, ids: string) =>
   new Map([...ids].map((id) => [id, `sim:${site}-${id}`]));
 
@@ -57,7 +58,7 @@ async function startCluster(ids: string, config: Partial<Config> = {}) {
 
 /** Starts d, and kills it when it has only the first configurations of a long log. */
 async function interruptCatchUp() {
-  const fixture = await startCluster('abc', { maxAppendEntries: 1, snapshotThreshold: 10_000 });
+  const fixture = await startCluster('abc', SLOW_CATCH_UP);
   const { all, write, move } = fixture;
   for (let count = 0; count < 30; count += 1) await write(all.get('a'));
   for (const one of all.replicas) await move(one);
@@ -72,7 +73,7 @@ async function interruptCatchUp() {
 
 /** Adds d, whose options name no member. */
 async function inviteD(isVoter: boolean) {
-  const fixture = await startCluster('abc', { maxAppendEntries: 1, snapshotThreshold: 10_000 });
+  const fixture = await startCluster('abc', SLOW_CATCH_UP);
   const { all } = fixture;
   const d = Object.assign(all.add('d', []), { isVoter });
   const invite = () => all.call(all.get('a'), async () => all.get('a').replica?.join(d.address));
@@ -193,6 +194,30 @@ describe('a member', () => {
   it('restarts in place as a voter with an empty join option', async () => {
     const { d, restart } = await inviteD(true);
     await restart(d);
+    expect(d.isReady).toBe(true);
+  });
+
+  it('resumes its first catch-up with an empty join option after the leader has given up', async () => {
+    const { all, write } = await startCluster('abc', SLOW_CATCH_UP);
+    for (let count = 0; count < 30; count += 1) await write(all.get('a'));
+    const d = all.add('d', []);
+    all.start([d]);
+    await all.run(500);
+    const { replica } = all.get('a');
+    await all.call(all.get('a'), async () => void replica?.join(d.address).catch(() => {}));
+    await all.until('the first entries', () => d.disk.durable.lastIndex > 8);
+    all.crash(d);
+    await all.run(90_000);
+    all.start([d]);
+    await all.allReady();
+  });
+
+  it('moves after the only server in its join option has stopped', async () => {
+    const { all, restart } = await startCluster('abc');
+    const d = all.add('d', ['sim:a']);
+    await restart(d);
+    all.crash(all.get('a'));
+    await restart(d, new Map([['d', 'sim:new-d']]));
     expect(d.isReady).toBe(true);
   });
 

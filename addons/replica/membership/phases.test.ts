@@ -10,7 +10,14 @@ type IdentifyResult = Introduction | Error;
 
 const peers = new Map(['a', 'b', 'c'].map((id) => [id, `${id}:1`]));
 const EMPTY: View = { node: null, gossip: null };
-const NODE: NodeView = { leader: '', clusterID: 'one', members: [], voters: [], isOpen: true };
+const NODE: NodeView = {
+  leader: '',
+  clusterID: 'one',
+  members: [],
+  voters: [],
+  isListed: true,
+  isOpen: true,
+};
 const CREATE = { kind: 'start', origin: { clusterID: 'new', term: 0, index: 0 } };
 const GOSSIP_SETTINGS = { peers: new Map([['a', 'a:1']]), expect: 3 };
 const GOSSIP: GossipView = {
