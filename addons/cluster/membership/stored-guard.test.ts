@@ -45,3 +45,16 @@ it('lets servers with aliases elect again after a failed trial of serveCluster',
   await sim.run(5000);
   expect(servers.some(({ host }) => host.isLeader)).toBe(true);
 });
+
+it('lets founders with aliases elect after a failed trial on their first start', async () => {
+  const sim = new ScriptedCluster();
+  const founders = [];
+  for (const id of 'ab') founders.push(await sim.start(id, { advertise: `ip-of-${id}` }));
+  await sim.run(1000);
+  const servers = founders.map(({ id, address }) => ({ id, address }));
+  for (const one of founders) await sim.call(one, () => one.raft.bootstrapCluster({ servers }));
+  await sim.run(5000);
+  for (const one of founders) await sim.restart(one, one.address, LATE);
+  await sim.run(5000);
+  expect(founders.some(({ host }) => host.isLeader)).toBe(true);
+});
