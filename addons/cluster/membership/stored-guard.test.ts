@@ -58,3 +58,17 @@ it('lets founders with aliases elect after a failed trial on their first start',
   await sim.run(5000);
   expect(founders.some(({ host }) => host.isLeader)).toBe(true);
 });
+
+it('forgets the guard once the program calls serveAdmin in place of serveCluster', async () => {
+  const sim = new ScriptedCluster();
+  const { a, b, c } = await sim.three();
+  a.host.crash('kill');
+  for (const serves of ['admin', 'nothing'] as const) {
+    for (const { host } of [b, c]) host.crash('kill');
+    for (const one of [b, c]) {
+      await sim.restart(one, one.address, { serves, advertise: `ip-of-${one.id}` });
+    }
+    await sim.until(() => b.host.isLeader || c.host.isLeader);
+  }
+  expect([b, c].filter(({ host }) => host.isLeader)).toHaveLength(1);
+});
