@@ -33,8 +33,27 @@ function isAccountedFor(cluster: ClusterView, survey: StatusResponses, peer: Rej
   );
 }
 
-function rejection(rejecter: ServerView, { id, address, reason }: RejectedPeer): Finding {
+/** A node without a leader may have missed the sender's addition or move, so nobody lists it. */
+function unknownSender(rejecter: ServerView, { id, address }: RejectedPeer): Finding {
+  return {
+    code: 'peer-rejected',
+    id,
+    cause:
+      `${id} at ${address} acts as a member, but ${rejecter.id} rejects it. Either ${rejecter.id} has ` +
+      `missed a change of members during a migration, or ${id} belongs to another cluster.`,
+    advice: [
+      `inspect it: ${cliInvocation('status', address)}`,
+      `if that says that ${rejecter.id} refuses ${id}, follow its advice: see ${RUNBOOKS.unknownMember}`,
+      `otherwise, both clusters may be accepting writes: keep all data, and follow ${RUNBOOKS.clusterMismatch}`,
+    ],
+  };
+}
+
+function rejection(rejecter: ServerView, peer: RejectedPeer): Finding {
+  const { id, address, reason } = peer;
+  const { status } = rejecter;
   const isForeign = reason === 'cluster-mismatch';
+  if (isForeign && status?.leader === '' && !status.isReplica) return unknownSender(rejecter, peer);
   return {
     code: 'peer-rejected',
     id,

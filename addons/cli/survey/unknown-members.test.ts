@@ -58,6 +58,16 @@ it('names a holder of the ID that refuses its leader, until a transfer', async (
   expect(await findingsAt(sim, d)).toEqual([]);
 });
 
+it('does not announce a second cluster if the refusing member reaches no other', async () => {
+  const { sim, a, c: old } = await missAdditions('', CLUSTER);
+  a.host.crash('kill');
+  const c = await sim.restart(old);
+  await sim.run(5000);
+  expect(await findingsAt(sim, c)).toEqual([
+    expect.stringMatching(/^peer-rejected d: .*status sim:d.*if that says that c refuses d/),
+  ]);
+});
+
 it('names a member without the ID that refuses its leader, until a known one starts', async () => {
   const { sim, a, c: old, d } = await missAdditions(CLUSTER, '');
   a.host.crash('kill');
