@@ -43,6 +43,13 @@ export class AddressBook {
     return this.#stays.findLast((stay) => stay.address === address)?.cluster !== cluster;
   }
 
+  /** True if another cluster's server at this address has passed for a member of this cluster. */
+  hasHadNamesake(cluster: Tenant, address: ServerAddress): boolean {
+    return this.#collisions.some(
+      (one) => one.isNamesake && one.cluster !== cluster && one.address === address,
+    );
+  }
+
   #earlier({ cluster, address }: Stay): Stay[] {
     return this.#stays.filter((stay) => stay.cluster !== cluster && stay.address === address);
   }

@@ -11,10 +11,10 @@ const NAMESAKE_SHARE = 0.7;
  * server goes to a new address, or takes the vacated one.
  */
 export function collide(own: Machines, other: Machines, random: Random, isTrade: boolean): boolean {
-  const mover = oneOf(random, own.served);
-  const namesakes = other.served.filter(({ id }) => id === mover?.id);
+  const mover = oneOf(random, own.movable);
+  const namesakes = other.movable.filter(({ id }) => id === mover?.id);
   const isNamesake = namesakes.length > 0 && random.next() < NAMESAKE_SHARE;
-  const displaced = oneOf(random, isNamesake ? namesakes : other.served);
+  const displaced = oneOf(random, isNamesake ? namesakes : other.movable);
   if (mover === undefined || displaced === undefined) return false;
   const arrival: Move = { host: mover, address: displaced.address };
   const departure: Move = {

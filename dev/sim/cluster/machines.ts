@@ -42,6 +42,10 @@ export class Machines implements Tenant {
   readonly leaving = new Set<SimNode>();
   /** The machines whose process began as a plain node, until it has joined. */
   readonly plain = new Set<NodeView>();
+  /** The machines whose join may be changing their listed address. */
+  readonly unsettled = new Set<SimNode>();
+  /** True if the cluster began with an absent member, and so stays without an ID for long. */
+  isSlowToMigrate = false;
   /** The machine that runs a Go server. It keeps its address and its disk. */
   go: Host | null = null;
   readonly #ids = new Map<NodeView, ServerID>();
@@ -70,6 +74,18 @@ export class Machines implements Tenant {
   /** The machines whose server calls `serveCluster`. */
   get served(): Host[] {
     return this.hosts.nodes.filter((host) => host !== this.go);
+  }
+
+  /**
+   * The machines that may move. A successor removes whichever member is listed at its address, so it
+   * stays until it has joined. Without a cluster ID, nobody recognizes a server that has missed the
+   * entry with its own last move.
+   */
+  get movable(): Host[] {
+    const needsListing = this.isSlowToMigrate && !this.hasClusterID;
+    return this.served.filter(
+      (host) => !this.successors.has(host) && !(needsListing && this.unsettled.has(host)),
+    );
   }
 
   /** The addresses that this cluster has left. Another cluster may be there by now. */
@@ -124,6 +140,7 @@ export class Machines implements Tenant {
     if (!this.copied.has(this.idOf(host))) this.#left.add(host.address);
     hosts.world.write?.(host.id, `moves from ${host.address} to ${address}`);
     host.address = address;
+    this.unsettled.add(host);
     hosts.later(downMs, () => {
       if (hosts.nodes.includes(host)) host.start();
     });
@@ -133,6 +150,7 @@ export class Machines implements Tenant {
   joined(host: SimNode): void {
     this.successors.delete(host);
     this.plain.delete(host);
+    this.unsettled.delete(host);
   }
 
   /** Loses a voter's machine, whose address others may take. */

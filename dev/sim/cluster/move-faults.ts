@@ -27,18 +27,18 @@ export class MoveFaults {
 
   /** Moves one server to a new or a vacant address. */
   moveOne(): boolean {
-    return this.#scatter(this.#shuffled(this.#movable()).slice(0, 1));
+    return this.#scatter(this.#shuffled(this.#machines.movable).slice(0, 1));
   }
 
   /** Moves any subset at once, and often all. */
   moveMany(): boolean {
     const share = oneOf(this.#random, [0.5, 0.7, 1]);
-    return this.#scatter(this.#movable().filter(() => this.#random.next() < share));
+    return this.#scatter(this.#machines.movable.filter(() => this.#random.next() < share));
   }
 
   /** Lets two or more servers each take the next one's address. */
   rotate(): boolean {
-    const all = this.#shuffled(this.#movable().filter((host) => !this.#hasCopy(host)));
+    const all = this.#shuffled(this.#machines.movable.filter((host) => !this.#hasCopy(host)));
     if (all.length < 2) return false;
     const ring = all.slice(0, randomInteger(this.#random, 2, all.length));
     const addresses = ring.map(({ address }) => address);
@@ -102,7 +102,7 @@ export class MoveFaults {
   #atMove(leader: Host, moved: readonly ServerAddress[]): void {
     const { hosts } = this.#machines;
     const side = hosts.nodes.filter((host) => host === leader || moved.includes(host.address));
-    const others = this.#movable().filter((host) => !side.includes(host));
+    const others = this.#machines.movable.filter((host) => !side.includes(host));
     const kind = oneOf(this.#random, ['cut', 'cut', 'move', 'move', 'crash', 'late-cut']);
     this.#count(`${kind} at a move`);
     hosts.world.write?.('--', `${kind} at the move that ${leader.id} appends`);
@@ -152,12 +152,6 @@ export class MoveFaults {
     return (raft?.status().members ?? []).some(({ id, address }) =>
       machines.hostsOf(id).some((host) => host.address !== address),
     );
-  }
-
-  /** A successor removes whichever member is listed at its address, so it stays until it has joined. */
-  #movable(): Host[] {
-    const { served, successors } = this.#machines;
-    return served.filter((host) => !successors.has(host));
   }
 
   #hasCopy(host: Host): boolean {

@@ -149,7 +149,7 @@ export class ClusterOperator {
     const [host] = machines.hostsOf(id);
     if (reports > MAX_TRANSFERS && host !== undefined && advice.includes(`reset ${id}`)) {
       machines.reset(host);
-      this.#count('reset');
+      this.#count('reset member');
     } else if (address !== undefined && target !== undefined) {
       const transfer = { id: target, clusterID, term, configurationIndex };
       await adminCall(world, address, TRANSFER, transfer, STATUS_TIMEOUT_MS);

@@ -20,6 +20,8 @@ function found({ hosts: { nodes } }: Machines, random: Random, hasAliases: boole
   return new Map(
     nodes.map((host, at) => {
       const servers = [...nodes.slice(at), ...nodes.slice(0, at)].map(spell);
+      // With `serveCluster`, only a founder that lists its own address can start the first election.
+      if (at === 0) servers[0] = { id: host.id, address: host.address };
       return [host, { bootstraps: new Configuration(servers) }];
     }),
   );
@@ -31,6 +33,7 @@ function migrate(machines: Machines, random: Random, plan: SitePlan): Origins {
   const { nodes, world } = machines.hosts;
   if (hasGoServer) machines.go = nodes[2] ?? null;
   if (hasAbsentMember) machines.absent.add('z');
+  machines.isSlowToMigrate = hasAbsentMember;
   const members = new Configuration([
     // A Go server cannot join, so nothing would replace its name with its address.
     ...nodes.map((host) => ({
@@ -51,6 +54,7 @@ function migrate(machines: Machines, random: Random, plan: SitePlan): Origins {
   const origins: Origins = new Map();
   for (const host of nodes) {
     const clusterID = holders.includes(host) && host !== machines.go ? earlierID : '';
+    if (hasAliases) machines.unsettled.add(host);
     origins.set(host, { imports: { members, clusterID, term } });
     world.checker.facts.recordRecovery(host, { index: 1, configuration: members });
   }

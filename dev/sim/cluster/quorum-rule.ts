@@ -51,11 +51,9 @@ export function movedBy(facts: Facts, index: number, term: number): Server[] {
 }
 
 function lists({ servers }: Configuration, { id, address }: Place): boolean {
-  return servers.some((server) => server.id === id && server.address === address);
-}
-
-function isListedAt({ servers }: Configuration, { id, address }: Place): boolean {
-  return servers.some((server) => server.id === id && resolveAlias(server.address) === address);
+  return servers.some(
+    (one) => one.id === id && resolveAlias(one.address) === resolveAlias(address),
+  );
 }
 
 function describe(places: readonly Place[]): string {
@@ -136,7 +134,8 @@ class QuorumRule {
       const index = followers.find((one) => one.id === moved.id)?.matchIndex ?? 0;
       const term = disk.issued.termAt(index);
       if (term === undefined) continue;
-      const isThere = (one: Place): boolean => one.id === moved.id && one.address === moved.address;
+      const isThere = (one: Place): boolean =>
+        one.id === moved.id && one.address === resolveAlias(moved.address);
       if (this.#holdersOf(index, term).some(isThere)) continue;
       return `${id} counts entry ${index} for ${describe([moved])}, which has not stored it`;
     }
@@ -172,7 +171,7 @@ class QuorumRule {
     if (this.#plainTerms.has(term)) return hasMajority(configuration, hasAgreed);
     const counts = (id: ServerID): boolean =>
       !moving.some((place) => place.id === id) &&
-      agreed.some((place) => place.id === id && isListedAt(configuration, place));
+      agreed.some((place) => place.id === id && lists(configuration, place));
     if (hasMajority(configuration, counts)) return true;
     const isAll = voterIDs(configuration).every(
       (id) => hasAgreed(id) || this.#context.gone.excusedIn(term).includes(id),

@@ -89,10 +89,14 @@ export class Service {
     // An empty server joins whichever cluster its seeds lead to.
     const former = raft.lastIndex() > 1 ? machines.former : machines.vacant;
     const stale = this.#random.next() < 0.3 ? former.slice(-2) : [];
+    // As a seed, a namesake would vouch for its cluster.
+    const isSafe = (address: ServerAddress) =>
+      !machines.addresses.hasHadNamesake(machines, address);
+    const seeds = (): ServerAddress[] => [...current(), ...stale.filter(isSafe)];
     // No service should do this on every start, but it must never create a second cluster.
     if (!nonvoter) void cluster.init(current, 0);
     const options = { nonvoter, replace: machines.successors.has(host) };
-    const error = await cluster.join(() => [...current(), ...stale], options).error();
+    const error = await cluster.join(seeds, options).error();
     this.server.hasJoined = error === null;
     if (error === null) machines.joined(host);
     else if (error.code === 'ERR_REMOVED' && machines.leaving.has(host)) this.#context.left();

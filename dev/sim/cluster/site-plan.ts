@@ -63,23 +63,30 @@ function drawPlan(random: Random, part: Part, earlierID: string): SitePlan {
   const hasCopies = isAlone && nodes >= 3 && (plainUntil ?? 'formed') === 'formed' && chance(0.4);
   const mayLackID = isMigrated && part !== 'with an ID';
   const hasGoServer = mayLackID && nodes >= 3 && !hasCopies && chance(isAlone ? 0.6 : 0.3);
+  const hasAbsentMember = mayLackID && !hasGoServer && chance(isAlone ? 0.2 : 0.9);
+  // Of five voters, one can miss a move. If only some had the ID, the next move could need a recovery.
+  const hasHolders =
+    !(hasAbsentMember && nodes > 3) && chance(part === 'without an ID' ? 0.2 : 0.5);
+  const isSpelledAlike = origin !== 'founders' || !hasAliases;
+  const mayStartEarly =
+    isAlone && !hasCopies && (plainUntil === 'healed' || (isSpelledAlike && !isPlain));
   const mayLose = !hasCopies && chance(0.35);
   return {
     nodes,
     hasNonvoter: chance(0.35),
     hasNeighbor: !isAlone,
     origin,
-    holders: chance(part === 'without an ID' ? 0.8 : 0.5) ? 'none' : chance(0.7) ? 'one' : 'most',
+    holders: hasHolders ? oneOf(random, ['one', 'one', 'most'] as const) : 'none',
     earlierID,
     hasGoServer,
-    hasAbsentMember: mayLackID && !hasGoServer && chance(isAlone ? 0.2 : 0.9),
+    hasAbsentMember,
     hasAliases,
     servesLate: chance(isAlone ? 0.3 : 0.6),
     plainUntil,
     hasCopies,
     isBusy: isAlone && chance(0.2),
     isForgetful: chance(0.35),
-    hasEarlyFaults: isAlone && !hasCopies && (plainUntil ?? 'healed') === 'healed' && chance(0.3),
+    hasEarlyFaults: mayStartEarly && chance(0.3),
     firstFault: origin === 'founders' && chance(0.5) ? 'mass-move' : mayLose ? 'loss' : null,
   };
 }
