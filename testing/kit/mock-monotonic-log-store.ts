@@ -9,12 +9,15 @@ import type { Log, LogStore, MaybePromise, MonotonicLogStore } from '../../raft/
  * `MockMonotonicLogStore`.
  */
 export class MockMonotonicLogStore implements LogStore, MonotonicLogStore {
+  /** @internal */
+  readonly lifetime: LogStore['lifetime'];
   readonly #store: LogStore;
 
   /** @param store the store to wrap */
   constructor(store: LogStore) {
     checkComponents({ store });
     this.#store = store;
+    this.lifetime = store.lifetime;
   }
 
   /** Always returns true. Go: `MockMonotonicLogStore.IsMonotonic`. */

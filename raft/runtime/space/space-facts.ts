@@ -37,6 +37,11 @@ export function budgetOf({ policy, snapshotBytes }: SpaceFacts): number {
   return Math.max(policy.maxLogBytes, snapshotBytes);
 }
 
+/** True while the store is so far below `retain` that each snapshot takes its space for long. */
+export function snapshotsPileUp({ snapshots }: SpaceFacts): boolean {
+  return snapshots !== null && snapshots.count + 1 < snapshots.retain;
+}
+
 /** What a log that never shrinks once takes is lost to the snapshots, so it is kept this small. */
 export function fileShareOf({ log, snapshots }: SpaceFacts): number {
   const isShared = log?.neverShrinks && log.device === snapshots?.device;

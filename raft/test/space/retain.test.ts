@@ -112,6 +112,35 @@ it('deletes no snapshot unless the current one is stored', async () => {
   expect(await ids()).toEqual(before);
 });
 
+it('keeps the older snapshot if the newest is corrupt', async () => {
+  const { time, disk, files, send, store, ids } = await start(2);
+  await send(Add, 30);
+  await store(2);
+  const before = await ids();
+  const path = `data/snapshots/${before[0]}/state.bin`;
+  await files.remove(path);
+  await (await files.create(path)).close();
+  disk.otherBytes = disk.freeBytes - 16 * KIB;
+  await time.pass(11_000);
+  expect(await ids()).toEqual(before);
+});
+
+it('replaces an older snapshot that has lost its metadata', async () => {
+  const { files, send, store, ids } = await start(2);
+  await send(Add, 90);
+  await store(2);
+  await files.remove(`data/snapshots/${(await ids())[1]}/meta.json`);
+  expect(await send(Rewrite, 100)).toBeNull();
+});
+
+it('takes no early snapshot that retain would keep, if it frees less than it takes', async () => {
+  const { send, store, ids } = await start(1000, { trailingLogs: 0 });
+  await send(Add, 60);
+  await store(2);
+  expect(await send(Rewrite, 35)).toBeNull();
+  expect(await ids()).toHaveLength(2);
+});
+
 it.each([{}, { snapshotThreshold: 100_000 }])(
   'names retain when its snapshots fill the disk, and resumes with a lower one (%o)',
   async (config) => {

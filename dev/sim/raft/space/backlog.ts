@@ -51,7 +51,7 @@ function canCatchUp(
   const reserveBytes = reserveOf(capacity);
   if (snapshotBytes > 0 && leftBytes < FLOOR.vote * reserveBytes) return false;
   const afterBytes = leftBytes + reusableBytes - logBytes;
-  if (next === 'deletion') return afterBytes > FLOOR.deletion * reserveBytes;
+  if (next === 'deletion') return afterBytes > FLOOR.followerDeletion * reserveBytes;
   return logBytes === 0 || afterBytes >= FLOOR.command * reserveBytes;
 }
 
