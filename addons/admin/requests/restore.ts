@@ -182,7 +182,7 @@ export function restoreHandlers(target: AdminTarget, slot: StreamSlot): Handler[
     createHandler(OPEN_UPLOAD, async ({ stream, clusterID }, caller) => {
       assertClusterID(target.status(), clusterID);
       await slot.open(stream, caller.name, () => openUpload(target));
-      // A restore that cannot commit never ends, and would hold the slot against the next one.
+      // A caller that is killed cannot end its stream.
       void caller.disconnected.then(() => slot.end(stream));
       return null;
     }),
@@ -190,7 +190,13 @@ export function restoreHandlers(target: AdminTarget, slot: StreamSlot): Handler[
       slot.use(stream, Upload, (upload) => upload.write(bytes)),
     ),
     createHandler(RESTORE, (uploaded, caller) =>
-      slot.use(uploaded.stream, Upload, (upload) => restore(target, upload, uploaded, caller)),
+      slot.use(uploaded.stream, Upload, (upload) => {
+        // A restore that cannot commit never ends, and must not block the one that repairs it.
+        const stopListening = requireNode(target).access.onUserRestore((hasReplaced) => {
+          if (hasReplaced) void slot.end(uploaded.stream);
+        });
+        return restore(target, upload, uploaded, caller).finally(stopListening);
+      }),
     ),
   ];
 }

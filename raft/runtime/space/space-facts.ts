@@ -25,9 +25,9 @@ export interface SpaceFacts {
   readonly isWriting: boolean;
   /** True while snapshots keep failing for another reason than space. */
   readonly isFailing: boolean;
-  /** Whether the log behind the newest snapshot can shrink now, or only with another snapshot. */
-  readonly oldEntries: 'trimmable' | 'kept' | 'none';
-  /** `SpacePlan.affordableBytes` at the last compaction; `null` before the first. */
+  /** True if the log has entries that the newest snapshot makes unnecessary. */
+  readonly hasOldEntries: boolean;
+  /** `SpacePlan.affordableBytes` at the last compaction; `null` if none has freed anything. */
   readonly affordedBytes: number | null;
   readonly isFull: boolean;
 }
