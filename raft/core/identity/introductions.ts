@@ -43,7 +43,7 @@ export function askMembers(node: NodeState, about: Shown, nowMs: number, out: Ef
 export function aliasProbe(node: NodeState, about: Shown): EffectOf<'askMember'> | null {
   const { id, address } = about;
   const { self, configurations, comparedLeader } = node;
-  const listed = serverOf(configurations.latest, id);
+  const listed = serverOf(configurations.latest, id) ?? serverOf(configurations.committed, id);
   if (listed === undefined || isSamePlace(self, id, listed.address, address)) return null;
   if (id === comparedLeader.id && address === comparedLeader.address) return null;
   if (id === self.id || judge(node, about) === 'refuse') return null;

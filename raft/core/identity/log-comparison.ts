@@ -21,7 +21,8 @@ const ENTRIES_TO_COMPARE = 16;
 function mayBeFork(node: NodeState, request: AppendEntriesRequest): boolean {
   const { self, configurations } = node;
   const { id, address } = senderOf(self, request);
-  const listed = serverOf(configurations.latest, id);
+  // A voter may lead while its removal is uncommitted.
+  const listed = serverOf(configurations.latest, id) ?? serverOf(configurations.committed, id);
   return listed === undefined || !isSamePlace(self, id, listed.address, address);
 }
 
