@@ -42,6 +42,11 @@ export function clusterIDOf({ clusterID }: RPCHeader): ClusterID | null {
   return NOOP_DATA.exec(PREFIX + utf8ToString(clusterID))?.[1] ?? null;
 }
 
+/** Returns the ID to store with a leader's snapshot. A server that has none takes the leader's. */
+export function clusterIDOfInstall(node: NodeState, header: RPCHeader): ClusterID {
+  return node.clusterID || utf8ToString(header.clusterID ?? null);
+}
+
 /** Half of a cluster ID: the top 32 bits of FNV-1a over `values`. */
 function hashDigits(...values: readonly unknown[]): string {
   let hash = 0xcbf29ce484222325n;

@@ -20,3 +20,23 @@ export function mayBeOriginal(
 ): boolean {
   return there === null || there === claimant || there === ours;
 }
+
+/**
+ * True if a server's messages must say that it lacks an ID. A follower that has a proposed one must
+ * not ask for another. A leader says so until its proposal commits, or it would pass for Go's.
+ */
+export function asksForClusterID(own: ClusterID, hasProposed: boolean, leads: boolean): boolean {
+  return own === '' && (!hasProposed || leads);
+}
+
+/**
+ * True if a joiner has no ID because it has no data, rather than data from Go.
+ *
+ * @param wasSentEntry true if a leader has sent it the bootstrap entry, which alone precedes the ID
+ */
+export function isEmptyJoiner(
+  { clusterID, lastIndex }: { readonly clusterID: ClusterID; readonly lastIndex: number },
+  wasSentEntry: boolean,
+): boolean {
+  return clusterID === '' && lastIndex <= (wasSentEntry ? 1 : 0);
+}

@@ -1,4 +1,3 @@
-import { utf8ToString } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { decodeConfiguration, decodePeers } from '../../configuration-codec.ts';
 import { asError } from '../../errors.ts';
@@ -7,7 +6,7 @@ import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { Effects } from '../effect.ts';
 import { updateCampaignGuard } from '../election/campaign-guard.ts';
 import type { Handler } from '../handler.ts';
-import { adoptClusterID, commitClusterID } from '../identity/cluster-id.ts';
+import { adoptClusterID, clusterIDOfInstall, commitClusterID } from '../identity/cluster-id.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
 import type { NodeState } from '../node-state.ts';
@@ -89,7 +88,7 @@ function receive(
       index: request.lastLogIndex,
       term: request.lastLogTerm,
       ...decodeSnapshotConfiguration(node, request),
-      clusterID: node.clusterID || utf8ToString(request.rpcHeader.clusterID ?? null),
+      clusterID: clusterIDOfInstall(node, request.rpcHeader),
       size: request.size,
     };
     updateCampaignGuard(node, { term: request.term, commitIndex: null }, out);
