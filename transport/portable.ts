@@ -16,7 +16,7 @@ export { newNetworkTransportWithConfig } from './network/new-network-transport.t
 export { ReceiveBuffer } from './network/receive-buffer.ts';
 export { canShare, type Protocol } from './network/shared-port.ts';
 export { encodeParts, readAppendEntriesResponse } from './network/wire.ts';
-export { readLog } from './network/wire-structs.ts';
+export { readLog } from './network/wire-entries.ts';
 export { newMux } from './stream/mux.ts';
 export { readLogger, readSecret, readTLS } from './stream/read-tls-options.ts';
 export { isReader, writeOwned } from './stream/stream-layer.ts';

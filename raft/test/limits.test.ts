@@ -3,7 +3,7 @@ import { LIMIT_CASES } from '../../dev/fixtures/limits.ts';
 import { MAX_RAW_BYTES, Scanner } from '../../internal/msgpack/scan.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { encodeParts } from '../../transport/network/wire.ts';
-import { MAX_ENTRIES } from '../../transport/network/wire-structs.ts';
+import { MAX_ENTRIES } from '../../transport/network/wire-entries.ts';
 import { defaultConfig, validateConfig } from '../config.ts';
 import { LogType } from '../ports/log.ts';
 import { AppendEntriesRequest } from '../ports/messages.ts';

@@ -28,7 +28,7 @@ import {
   VALUES_PER_REPLY,
   writeRPCReply,
 } from './wire.ts';
-import { readLog } from './wire-structs.ts';
+import { readLog } from './wire-entries.ts';
 
 const bytes = (...values: number[]) => new Uint8Array(values);
 const rpcHeader = { protocolVersion: 3, id: bytes(1, 2), addr: bytes(3) };
