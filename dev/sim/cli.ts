@@ -1,12 +1,15 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { asError } from '../../raft/errors.ts';
+import { fillReleasedBlocks } from '../fixtures/released-blocks.ts';
 import { clusterSearch } from './cluster/search.ts';
 import { gossipSearch } from './gossip/search.ts';
 import { RaftSearch } from './raft/search.ts';
 import { smallDiskRun } from './raft/space/small-disk-runs.ts';
 import { diagnosisSearch, platformSearch, replicaSearch } from './replica/search.ts';
 import type { Search } from './search.ts';
+
+fillReleasedBlocks();
 
 const USAGE = `usage: npm run sim -- [raft|small-disks|cluster|replicas|platform|diagnosis|gossip] [options]
   --seed N      first seed; default 1, or random with --minutes

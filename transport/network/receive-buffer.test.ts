@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { Block } from '../../internal/block-pool.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 
@@ -67,8 +68,6 @@ describe('ReceiveBuffer reassembly', () => {
   });
 
   it('reuses memory even when every chunk ends mid-message', () => {
-    // Claim any spare buffer left by an earlier test.
-    pushInChunks(new ReceiveBuffer(), new Uint8Array(2), 1);
     const all = concatBytes(Array.from({ length: 200 }, (_, i) => message(4996, i)));
     const buffer = new ReceiveBuffer();
     const read: string[] = [];
@@ -82,6 +81,15 @@ describe('ReceiveBuffer reassembly', () => {
     copy.mockRestore();
     expect(read).toEqual(Array.from({ length: 200 }, (_, i) => `4996 of ${i}`));
     expect(buffers.size).toBeLessThan(10);
+  });
+
+  it('keeps the memory of the last message until it is decoded', () => {
+    const buffer = new ReceiveBuffer();
+    pushInChunks(buffer, message(4000, 7));
+    const decoder = buffer.takeValues(1);
+    // Decoding entries borrows blocks too.
+    new Block(4000).bytes.fill(0);
+    expect(decoder?.bytes()).toEqual(new Uint8Array(4000).fill(7));
   });
 
   it('does not share memory between instances that hold partial messages', () => {

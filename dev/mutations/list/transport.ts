@@ -5,9 +5,9 @@ export const transportMutants: readonly Mutant[] = [
   {
     name: 'shared-receive-buffer',
     title: 'two connections share a buffer for partial messages',
-    file: 'transport/network/receive-buffer.ts',
-    find: 'spare = EMPTY;\n  return buffer;',
-    replace: 'return buffer;',
+    file: 'internal/block-pool.ts',
+    find: 'get(sizeBytes)?.pop();',
+    replace: 'get(sizeBytes)?.at(-1);',
     search: 'raft',
     test: 'transport/network/receive-buffer.test.ts',
   },
