@@ -7,6 +7,7 @@ import {
 } from '../internal/validators.ts';
 import { isIndex } from '../raft/arguments.ts';
 import { assertLogNotFreed, type Log } from '../raft/ports/log.ts';
+import { PooledLog, payloadBytesOf } from '../raft/ports/pooled-log.ts';
 import type { StableWrite } from '../raft/ports/stable.ts';
 
 /** The indexes that a write deletes, inclusive. */
@@ -32,7 +33,7 @@ export function checkLogs(logs: readonly Log[], from = 1): void {
   for (const log of logs) {
     assertPositiveInteger('log index', log?.index);
     if (!isIndex(log.term)) assertIndex(`term of log ${log.index}`, log.term);
-    assertLogNotFreed(log);
+    if (!(log instanceof PooledLog)) assertLogNotFreed(log);
     if (log.index < from) {
       const expected = `replacement logs must have index ${from} or higher`;
       throw invalidArgument(`${expected}, got ${log.index}`);
@@ -83,7 +84,7 @@ export function collectRange(
   for (let index = first; index <= last; index += 1) {
     const log = read(index);
     if (log === undefined) return undefined;
-    sizeBytes += (log.data?.length ?? 0) + (log.extensions?.length ?? 0);
+    sizeBytes += payloadBytesOf(log);
     if (sizeBytes > maxBytes && logs.length > 0) break;
     logs.push(log);
   }

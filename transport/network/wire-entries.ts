@@ -5,6 +5,7 @@ import { type Draft, type Field, Struct } from '../../internal/msgpack/struct.ts
 import { copyEntryData, pooledCopy } from '../../internal/slab.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { isLogType, type Log, LogType } from '../../raft/ports/log.ts';
+import { PooledLog } from '../../raft/ports/pooled-log.ts';
 
 /** A message with more entries is treated as corrupt; Go sends at most 1024. */
 export const MAX_ENTRIES = 65_536;
@@ -79,12 +80,18 @@ const BEFORE_INDEX = preEncode((to) => to.string('Index'));
 const BEFORE_TERM = preEncode((to) => to.string('Term'));
 const BEFORE_TYPE = preEncode((to) => to.string('Type'));
 
+type CopyData = (bytes: Uint8Array, start: number, end: number) => Uint8Array | PooledLog;
+
+const copyToBlock: CopyData = (bytes, start, end) =>
+  PooledLog.fits(end - start) ? new PooledLog(bytes, start, end) : copyEntryData(bytes, start, end);
+
 /**
  * The entries of a batch usually differ only in their data and index. The three runs of bytes around
  * those are therefore encoded or decoded once, and then only repeated or compared. This holds the
  * latest runs of one message, by position and size, and the values in them. A size of 0 means none.
  */
 class Runs {
+  readonly copyData: CopyData;
   /** From the start of the entry to its data. */
   headAt = 0;
   headBytes = 0;
@@ -97,6 +104,10 @@ class Runs {
   tailBytes = 0;
   term = 0;
   type = 0;
+
+  constructor(copyData: CopyData = copyEntryData) {
+    this.copyData = copyData;
+  }
 }
 
 /** Writes the same bytes as {@link logStruct}. */
@@ -112,7 +123,8 @@ function writeLog(to: Encoder, log: Log, runs: Runs): void {
     runs.headBytes = to.position - runs.headAt;
     runs.appendedAt = appendedAt;
   }
-  to.bytes(log.data);
+  if (log instanceof PooledLog) to.bytesFrom(log);
+  else to.bytes(log.data);
   if (runs.middleBytes > 0 && extensions === null) {
     to.repeat(runs.middleAt, runs.middleBytes);
   } else {
@@ -179,13 +191,17 @@ function readTail(from: Decoder, runs: Runs): boolean {
 /** Reads the layout that {@link writeLog} and Go write. Returns `null` for any other. */
 function readUsualLog(from: Decoder, runs: Runs): Log | null {
   if (!readHead(from, runs)) return null;
-  const data = from.bytes(copyEntryData);
+  const data = from.bytes(runs.copyData);
   const extensions = readMiddle(from, runs);
   if (extensions === undefined) return null;
   const index = from.uint();
   if (!readTail(from, runs)) return null;
   const { term, type, appendedAt } = runs;
-  return isLogType(type) ? { index, term, type, data, extensions, appendedAt } : null;
+  if (!isLogType(type)) return null;
+  if (!(data instanceof PooledLog)) return { index, term, type, data, extensions, appendedAt };
+  if (type === LogType.LogCommand) return data.complete(index, term, extensions, appendedAt);
+  // The type comes last, and the core reads the data of the rare other types.
+  return { index, term, type, data: data.data, extensions, appendedAt };
 }
 
 function readInBatch(from: Decoder, runs: Runs): Log {
@@ -207,7 +223,9 @@ export function readLog(from: Decoder): Log {
 }
 
 /** The entries of an AppendEntries request. */
-export const entries: Field<{ entries: readonly Log[] | null }> = {
+export type EntriesField = Field<{ entries: readonly Log[] | null }>;
+
+const entriesField = (copyData: CopyData): EntriesField => ({
   key: 'Entries',
   write: (to, from) => {
     if (from.entries === null) {
@@ -221,8 +239,12 @@ export const entries: Field<{ entries: readonly Log[] | null }> = {
   read: (from, into) => {
     const count = from.arrayHeader(MAX_ENTRIES);
     const logs: Log[] = [];
-    const runs = new Runs();
+    const runs = new Runs(copyData);
     for (let i = 0; i < count; i += 1) logs.push(readInBatch(from, runs));
     into.entries = count < 0 ? null : logs;
   },
-};
+});
+
+export const entries = entriesField(copyEntryData);
+/** Decodes commands as {@link PooledLog}s. */
+export const pooledEntries = entriesField(copyToBlock);

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LogStore } from '../../../raft/ports/log.ts';
+import { TAKES_POOLED_LOGS } from '../../../raft/ports/pooled-log.ts';
 import type { StableStore } from '../../../raft/ports/stable.ts';
 
 type Store = LogStore & StableStore;
@@ -38,7 +39,10 @@ export class FaultyDisk {
         if (typeof member !== 'function') return member;
         const call = (args: unknown[]): unknown => Reflect.apply(member, target, args);
         if (!WRITES.has(name)) return (...args: unknown[]) => call(args);
-        return (...args: unknown[]) => this.#write(() => call(args));
+        const write = (...args: unknown[]) => this.#write(() => call(args));
+        // Otherwise, the node would keep no command in a reused block.
+        if (TAKES_POOLED_LOGS.has(member)) TAKES_POOLED_LOGS.add(write);
+        return write;
       },
     });
   }

@@ -21,6 +21,8 @@ export interface NodeDependencies {
   readonly snaps: SnapshotStore;
   readonly trans: Transport;
   readonly limits: NodeLimits;
+  /** Keeps commands in reused blocks even where that costs a copy. For the simulator. */
+  readonly forcesPooling?: boolean;
   /** If omitted, the node records no metrics. */
   readonly newMetricSink?: ((options: MetricSinkOptions) => MetricSink) | undefined;
 }

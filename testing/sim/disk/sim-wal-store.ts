@@ -2,6 +2,7 @@ import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
 import { asError, codeOf } from '../../../raft/errors.ts';
 import type { SharedRead } from '../../../raft/ports/log.ts';
 import { isTracked, type Log } from '../../../raft/ports/log.ts';
+import { TAKES_POOLED_LOGS } from '../../../raft/ports/pooled-log.ts';
 import {
   decodeUint64,
   decodeValue,
@@ -98,6 +99,10 @@ async function trackCorruption<T>(
 /** The write-ahead log on simulated files. Checks that reads return what was stored. */
 export class SimWALStore extends WALStore {
   readonly #disk: SimDisk;
+
+  static {
+    TAKES_POOLED_LOGS.add(SimWALStore.prototype.storeLogs);
+  }
 
   private constructor(disk: SimDisk, database: KeyDatabase, log: SegmentLog) {
     super(database, log);

@@ -4,6 +4,7 @@ import type { LogFields, Logger } from '../../../internal/log/logger.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import { codeOf } from '../../../raft/errors.ts';
+import { SHARED_READ } from '../../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   type AppendEntriesResponse,
@@ -153,6 +154,13 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
 
   override consumer(): Channel<RPC> {
     return this.#watchedInbox;
+  }
+
+  override poolEntries(): boolean {
+    const isPooling = super.poolEntries();
+    // Otherwise, the node would get copies of the pooled entries.
+    if (isPooling) super.consumer(SHARED_READ);
+    return isPooling;
   }
 
   override setHeartbeatHandler(handler: ((rpc: RPC) => void) | null): void {
