@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { recordingLogger } from '../../../dev/fixtures/core.ts';
+import { aliasOf } from '../../../dev/sim/cluster/aliases.ts';
 import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
 import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -64,4 +65,44 @@ it('lets a founder join that bootstrapped with an alias of its own address', asy
   await sim.until(() => b.raft.clusterID() !== '');
   await sim.call(b, () => b.cluster.join([a.address], { timeout: 20_000 }));
   expect(b.raft.status().members).toEqual(a.raft.status().members);
+});
+
+describe('founders that list each other by name, and themselves by address', () => {
+  /** Starts two founders, of which `a` leads. The one that is `spelling` lists the other by name. */
+  async function found(spelling: string, serves: 'cluster' | 'nothing') {
+    const sim = new ScriptedCluster();
+    const [a, b] = [await sim.start('a', { serves }), await sim.start('b')];
+    const bootstrap = (founder: typeof a) => {
+      const servers = [a, b].map(({ id, address }) => ({
+        id,
+        address: founder.id === spelling && id !== spelling ? aliasOf(address) : address,
+      }));
+      return sim.call(founder, () => founder.raft.bootstrapCluster({ servers }));
+    };
+    await bootstrap(b);
+    await bootstrap(a);
+    await sim.until(() => a.raft.clusterID() !== '' && b.raft.clusterID() !== '');
+    if (!a.host.isLeader) await sim.call(b, () => b.raft.leadershipTransfer());
+    await sim.until(() => a.host.isLeader && b.raft.leader() === a.address);
+    const join = ({ cluster }: typeof a) =>
+      cluster.join([a.address, b.address], { timeout: 20_000 });
+    const listed = () => [a, b].map(({ raft }) => raft.status().members.map((one) => one.address));
+    const advertised = [a, b].map(() => [a.address, b.address]);
+    return { sim, a, b, join, listed, advertised };
+  }
+
+  it("replace a follower's names when they join", async () => {
+    const { sim, a, b, join, listed, advertised } = await found('b', 'cluster');
+    for (const server of [a, b]) await sim.call(server, () => join(server));
+    expect(listed()).toEqual(advertised);
+  });
+
+  it('replace the name of one that joined before its leader called serveCluster', async () => {
+    const { sim, a, b, join, listed, advertised } = await found('a', 'nothing');
+    await sim.call(b, () => join(b));
+    await sim.call(a, async () => a.serveCluster());
+    await sim.call(a, () => join(a));
+    await sim.run(5000);
+    expect(listed()).toEqual(advertised);
+  });
 });
