@@ -13,6 +13,8 @@ export interface Stay {
   readonly cluster: Tenant;
   readonly id: ServerID;
   readonly address: ServerAddress;
+  /** True if the server has stored at most a bootstrap entry. */
+  readonly isEmpty: boolean;
 }
 
 /** A stay at an address that another cluster has used before, and may still list. */
@@ -61,6 +63,8 @@ export class AddressBook {
   }
 
   #allows(added: readonly Collision[]): boolean {
+    // An empty server accepts any leader.
+    if (added.some(({ isEmpty }) => isEmpty)) return false;
     // Every server trusts a Go server that dials it.
     const dialers = added.flatMap((move) => this.#earlier(move));
     if (dialers.some(({ cluster }) => cluster.hasGoServer)) return false;

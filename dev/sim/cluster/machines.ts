@@ -109,7 +109,9 @@ export class Machines implements Tenant {
   }
 
   stayOf({ host, address }: Move): Stay {
-    return { cluster: this, id: this.idOf(host), address };
+    const { lastIndex, snapshotIndex } = host.disk.durable;
+    const isEmpty = lastIndex <= 1 && snapshotIndex === 0;
+    return { cluster: this, id: this.idOf(host), address, isEmpty };
   }
 
   /** Returns the ID of the server on a machine. */
