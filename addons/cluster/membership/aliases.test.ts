@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { assert, describe, expect, it } from 'vitest';
 import { recordingLogger } from '../../../dev/fixtures/core.ts';
 import { aliasOf } from '../../../dev/sim/cluster/aliases.ts';
 import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
@@ -68,41 +68,42 @@ it('lets a founder join that bootstrapped with an alias of its own address', asy
 });
 
 describe('founders that list each other by name, and themselves by address', () => {
-  /** Starts two founders, of which `a` leads. The one that is `spelling` lists the other by name. */
-  async function found(spelling: string, serves: 'cluster' | 'nothing') {
+  async function found() {
     const sim = new ScriptedCluster();
-    const [a, b] = [await sim.start('a', { serves }), await sim.start('b')];
-    const bootstrap = (founder: typeof a) => {
-      const servers = [a, b].map(({ id, address }) => ({
+    const all = [await sim.start('a'), await sim.start('b'), await sim.start('c')];
+    for (const founder of all) {
+      const servers = all.map(({ id, address }) => ({
         id,
-        address: founder.id === spelling && id !== spelling ? aliasOf(address) : address,
+        address: id === founder.id ? address : aliasOf(address),
       }));
-      return sim.call(founder, () => founder.raft.bootstrapCluster({ servers }));
-    };
-    await bootstrap(b);
-    await bootstrap(a);
-    await sim.until(() => a.raft.clusterID() !== '' && b.raft.clusterID() !== '');
-    if (!a.host.isLeader) await sim.call(b, () => b.raft.leadershipTransfer());
-    await sim.until(() => a.host.isLeader && b.raft.leader() === a.address);
-    const join = ({ cluster }: typeof a) =>
-      cluster.join([a.address, b.address], { timeout: 20_000 });
-    const listed = () => [a, b].map(({ raft }) => raft.status().members.map((one) => one.address));
-    const advertised = [a, b].map(() => [a.address, b.address]);
-    return { sim, a, b, join, listed, advertised };
+      await sim.call(founder, () => founder.raft.bootstrapCluster({ servers }));
+    }
+    await sim.until(() => all.every(({ raft }) => raft.clusterID() !== ''));
+    const [leader] = all.filter(({ host }) => host.isLeader);
+    assert(leader !== undefined);
+    const seeds = all.map(({ address }) => address);
+    await sim.call(leader, () => leader.cluster.join(seeds, { timeout: 20_000 }));
+    return { sim, all, leader, seeds };
   }
 
-  it("replace a follower's names when they join", async () => {
-    const { sim, a, b, join, listed, advertised } = await found('b', 'cluster');
-    for (const server of [a, b]) await sim.call(server, () => join(server));
-    expect(listed()).toEqual(advertised);
+  it('elect another leader if only the first has joined', async () => {
+    const { sim, all, leader } = await found();
+    await sim.run(3000);
+    leader.host.crash('kill');
+    await sim.run(10_000);
+    expect(all.filter((one) => one !== leader && one.host.isLeader)).toHaveLength(1);
   });
 
-  it('replace the name of one that joined before its leader called serveCluster', async () => {
-    const { sim, a, b, join, listed, advertised } = await found('a', 'nothing');
-    await sim.call(b, () => join(b));
-    await sim.call(a, async () => a.serveCluster());
-    await sim.call(a, () => join(a));
+  it('replace the name of one that joined before another spread its list', async () => {
+    const { sim, all, leader, seeds } = await found();
+    await sim.call(leader, () => leader.raft.leadershipTransfer());
+    await sim.until(() => all.some((one) => one !== leader && one.host.isLeader));
+    for (const one of all.filter((other) => other !== leader)) {
+      await sim.call(one, () => one.cluster.join(seeds, { timeout: 20_000 }));
+    }
     await sim.run(5000);
-    expect(listed()).toEqual(advertised);
+    for (const { raft } of all) {
+      expect(raft.status().members.map(({ address }) => address)).toEqual(seeds);
+    }
   });
 });

@@ -1,4 +1,4 @@
-/** Completes a founder's join that a leader without `serveCluster` could not confirm. */
+/** Each founder writes its own first entry, and may list by name a member that has already joined. */
 
 import type { Future } from '../../../index.ts';
 import { sleep } from '../../../internal/time/wait.ts';
@@ -12,8 +12,9 @@ const POLL_MS = 1000;
  */
 export async function rejoinIfRespelled(local: LocalServer, rejoin: () => Future<void>) {
   const { raft, id, address, clock, closing, logger } = local;
-  if (local.hasJoinedUnconfirmed || raft.status().configurationIndex > 1) return;
-  local.hasJoinedUnconfirmed = true;
+  const first = raft.status();
+  if (local.hasJoinedAsFounder || first.configurationIndex > 1 || first.members.length < 2) return;
+  local.hasJoinedAsFounder = true;
   for (;;) {
     await sleep(clock, POLL_MS, closing);
     if (closing.aborted) return;

@@ -9,6 +9,7 @@ import { asError } from '../../../raft/errors.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import { adminCall } from './admin-call.ts';
+import { resolveAlias } from './aliases.ts';
 import type { GoneVoters } from './gone-voters.ts';
 import type { Machines } from './machines.ts';
 import { diagnose, STATUS_TIMEOUT_MS } from './status.ts';
@@ -94,6 +95,7 @@ export class ClusterOperator {
     if (!this.isOnCall || !this.#machines.served.some((host) => host.address === address)) return;
     if (rollCall?.hasMajority) return this.#nameGone(address, clusterID, rollCall.missing);
     if (await this.#removeAbsent(address, status)) return;
+    if (await this.#makeFirstChange(address, status)) return;
     if (status.leader === '') await this.#endRefusal(status);
     const lost = members.find(({ id }) => unfound.includes(id));
     const [host] = this.#machines.hostsOf(lost?.id ?? '');
@@ -126,6 +128,20 @@ export class ClusterOperator {
     } else if (configurationIndex > commitIndex) return false;
     absent.delete(id);
     this.#count('removed absent member');
+    return true;
+  }
+
+  /** Gives founders that spelled the members differently one list, with the manual's `addVoter`. */
+  async #makeFirstChange(address: ServerAddress, status: AdminStatus): Promise<boolean> {
+    const { served, hosts } = this.#machines;
+    const { id, role, clusterID, term, configurationIndex } = status;
+    if (role !== 'Leader' || configurationIndex !== 1) return false;
+    if (!served.every(({ running }) => running?.hasJoined)) return false;
+    const members = served.flatMap(({ raft }) => raft?.status().members ?? []);
+    if (members.every((member) => resolveAlias(member.address) === member.address)) return false;
+    const change = { action: 'add', id, address, clusterID, term, configurationIndex } as const;
+    await adminCall(hosts.world, address, CHANGE_MEMBERS, change, STATUS_TIMEOUT_MS);
+    this.#count('first change');
     return true;
   }
 
