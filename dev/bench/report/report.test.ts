@@ -104,6 +104,7 @@ describe('a published run', () => {
         ),
       }));
     expect(formatSummary(rows)).toContain('4 KiB, no `tuneGC()` | Go by 2×');
+    expect(formatReadmeSummary(rows)).toContain('| The same without `tuneGC()` | 0.5 | 0.5 |');
     expect(formatTables(resultsOf(rows))).toContain('WAL | large batches | 50 | **0.5** |');
     expect(formatTuningEffects(rows)).toContain('WAL | `tuneGC()` | **2** | 60 |');
     expect(formatTuningEffects(rows)).toContain('WAL | large batches | **1** | 0 |');
