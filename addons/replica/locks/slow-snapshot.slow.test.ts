@@ -6,7 +6,7 @@ import { newWorld } from '../../../testing/sim/world/world.ts';
 import { REPLICA_LIMITS } from '../replica-limits.ts';
 
 const MIB = 2 ** 20;
-const WRITES = 2000;
+const WRITES = 3500;
 
 it.each(['a', 'b'])('keeps the lock of %s while its writes wait for a snapshot', async (holder) => {
   const { trailingLogs, snapshotThreshold, snapshotInterval } = defaultConfig();
