@@ -100,7 +100,8 @@ it('reports no false divergence between replicas during writes, restarts and sna
       await cluster.start(follower);
     };
     const [{ out, err }] = await Promise.all([compare(), disturb()]);
-    expect(out).not.toMatch(/DIFFERENT|warning|snapshot failed/i);
+    // The follower may be stopped in the middle of its snapshot.
+    expect(out).not.toMatch(/DIFFERENT|warning|snapshot failed(?!: raft is already shutdown)/i);
     expect(run - complete, out + err).toBeLessThan(10 + complete);
     if (out.startsWith('SAME  a, b, c have')) complete += 1;
   }
