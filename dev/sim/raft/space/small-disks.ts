@@ -96,6 +96,7 @@ export class SmallDisks {
     const areAlike = !isUneven && !hasDatabases;
     const expectUnlessStranded = async (next: NextEntry, what: string, attempt: Attempt) => {
       if (await succeeds(attempt)) return;
+      if (this.#restartAfterFailedSync() && (await succeeds(attempt))) return;
       const mayLag = !areAlike || this.#capacities().some(({ otherBytes }) => otherBytes > 0);
       if (mayLag && isBacklogTooLarge(this.#cluster, this.#sent, next)) {
         this.#cluster.world.checker.facts.exemptions.add('backlog-too-large');
@@ -116,6 +117,15 @@ export class SmallDisks {
       for (const capacity of this.#capacities()) capacity.totalBytes *= ENLARGEMENT;
     }
     await expect('writes did not resume', (done) => this.#clients.probe(done));
+  }
+
+  /** Restarts each server that does not use its newest snapshot, as the manual advises. */
+  #restartAfterFailedSync(): boolean {
+    const stuck = this.#cluster.nodes.filter(
+      ({ raft, disk }) => Number(raft?.stats()['last_snapshot_index']) < disk.visible.snapshotIndex,
+    );
+    for (const node of stuck) this.#cluster.crash(node, 'kill', 0);
+    return stuck.length > 0;
   }
 
   /** A small state must cause no refusal while a majority has its disks to itself. */
