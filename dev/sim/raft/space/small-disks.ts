@@ -119,6 +119,16 @@ export class SmallDisks {
     await expect('writes did not resume', (done) => this.#clients.probe(done));
   }
 
+  /** Adds space where `status` says that `retain` keeps a server full. Returns true if it did. */
+  enlargeForRetain(): boolean {
+    const capacities = this.#cluster.nodes.flatMap(({ raft, disk }) => {
+      const { missingDiskBytes = 0, retainedSnapshotBytes = 0 } = raft?.status() ?? {};
+      return missingDiskBytes > 0 && retainedSnapshotBytes > 0 ? (disk.capacity ?? []) : [];
+    });
+    for (const capacity of capacities) capacity.totalBytes *= ENLARGEMENT;
+    return capacities.length > 0;
+  }
+
   /** Restarts each server that does not use its newest snapshot, as the manual advises. */
   #restartAfterFailedSync(): boolean {
     const stuck = this.#cluster.nodes.filter(
