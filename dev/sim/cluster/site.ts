@@ -54,6 +54,10 @@ function prolonged(kind: FaultKind): ProgramFault {
   return { name: `long-${kind}`, inject: (how) => injectFault(kind, { ...how, durationMs: 2000 }) };
 }
 
+function storedIndexOf({ disk: { durable } }: Host): number {
+  return Math.max(durable.lastIndex, durable.snapshotIndex);
+}
+
 /** Where a cluster runs. */
 export interface Surroundings {
   /** Creates the cluster's world, whose `site` is its name. */
@@ -359,7 +363,10 @@ export class Site {
   #stopCopies(): void {
     for (const id of this.machines.copied) {
       const all = this.machines.hostsOf(id);
-      const kept = oneOf(this.#random, all);
+      const newest = Math.max(...all.map(storedIndexOf));
+      // Without a cluster ID, nobody recognizes a copy that has missed its server's last move.
+      const known = all.filter((host) => host.knowsCluster || storedIndexOf(host) === newest);
+      const kept = oneOf(this.#random, known);
       for (const host of all) {
         if (host === kept) this.hosts.crash(host, 'kill', 0);
         else this.hosts.lose(host, 'kill');
