@@ -14,12 +14,17 @@ export class FullState {
   #belowFloorSinceMs: number | null = null;
 
   /** @param isSettled false while a snapshot or a replay may still change the plan */
-  observe({ level, freeingRoom }: SpacePlan, isSettled: boolean, nowMs: number, graceMs: number) {
-    if (level !== 'exhausted') this.#exhaustedSinceMs = null;
-    else if (isSettled) this.#exhaustedSinceMs ??= nowMs;
+  observe(plan: SpacePlan, isSettled: boolean, nowMs: number, graceMs: number) {
+    const { level, room, freeingRoom } = plan;
+    const isExhausted = level === 'exhausted' && isSettled;
+    if (isExhausted) this.#exhaustedSinceMs ??= nowMs;
+    // Each routine snapshot raises hopes, and must not restart the wait unless commands get room.
+    else if (level !== 'exhausted' && room > 0) this.#exhaustedSinceMs = null;
     this.#belowFloorSinceMs = freeingRoom < 0 ? (this.#belowFloorSinceMs ?? nowMs) : null;
     const hasLasted = (sinceMs: number | null) => sinceMs !== null && nowMs - sinceMs >= graceMs;
-    this.isFull = this.isFull ? level !== 'ample' : isSettled && hasLasted(this.#exhaustedSinceMs);
+    this.isFull = this.isFull
+      ? level !== 'ample'
+      : isExhausted && hasLasted(this.#exhaustedSinceMs);
     this.refusesAll = this.isFull && hasLasted(this.#belowFloorSinceMs);
   }
 }
