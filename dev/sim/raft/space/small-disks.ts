@@ -92,18 +92,14 @@ export class SmallDisks {
     };
     this.#checkRefusals();
     const { remedy, isUneven, hasDatabases } = this.#plan;
-    // The state's own growth must never strand a majority of servers that are alike.
+    // The state's own growth must never strand a follower that is like its leader.
     const areAlike = !isUneven && !hasDatabases;
-    let isStranded = false;
     const expectUnlessStranded = async (next: NextEntry, what: string, attempt: Attempt) => {
       if (await succeeds(attempt)) return;
       if (this.#restartAfterFailedSync() && (await succeeds(attempt))) return;
-      const isCrowded = this.#capacities().some(({ otherBytes }) => otherBytes > 0);
-      // One that filled up first has spent its reserve, and cannot stand in for a lost server.
-      const mayLag = !areAlike || isCrowded || this.#hasLostServer;
+      const mayLag = !areAlike || this.#capacities().some(({ otherBytes }) => otherBytes > 0);
       if (mayLag && isBacklogTooLarge(this.#cluster, this.#sent, next)) {
         this.#cluster.world.checker.facts.exemptions.add('backlog-too-large');
-        isStranded = true;
       } else this.#violated('liveness-on-small-disks', what);
     };
     await expectUnlessStranded('no-op', 'no read succeeded on full disks', (done) =>
@@ -116,7 +112,7 @@ export class SmallDisks {
       await expectUnlessStranded('deletion', 'deletions did not succeed', deleteAll);
     }
     // A follower that the state has outgrown may store neither the deletions nor their snapshot.
-    this.hasDeleted = remedy === 'delete' && areAlike && !(isStranded && this.#hasLostServer);
+    this.hasDeleted = remedy === 'delete' && areAlike;
     if (!this.hasDeleted) {
       for (const capacity of this.#capacities()) capacity.totalBytes *= ENLARGEMENT;
     }
@@ -156,10 +152,6 @@ export class SmallDisks {
       const ended = (error: Error | null) => error === null && done();
       this.#calls.track(node, 'read', node.raft.readIndex(), { ended });
     });
-  }
-
-  get #hasLostServer(): boolean {
-    return this.#cluster.nodes.some(({ isLost }) => isLost);
   }
 
   #capacities(): DiskCapacity[] {
