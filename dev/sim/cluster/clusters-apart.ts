@@ -8,6 +8,7 @@ import { RunningServer } from './scripted-cluster.ts';
 export interface NamedCluster {
   readonly name: string;
   readonly hosts: { readonly nodes: readonly SimNode[] };
+  readonly machines?: { readonly go: SimNode | null };
 }
 
 /** Checks that no server of `own` gets a command or the cluster ID of `other`. */
@@ -32,6 +33,8 @@ export function clustersApart(
       if (!(server instanceof RunningServer)) return;
       // A snapshot brings commands that the log never had.
       check(node.id, 'holds', server.fsm.applied[0]);
+      // Every model of a Go server has the same placeholder for a cluster ID, which it never sends.
+      if (node === own.machines?.go) return;
       const clusterID = server.raft.clusterID();
       if (clusterID !== '' && other.hosts.nodes.some(({ raft }) => raft?.clusterID() === clusterID))
         violated(`${node.id} shares the cluster ID ${clusterID} with a server of ${other.name}`);
