@@ -61,6 +61,14 @@ describe('StoreWriter ordering', () => {
     await second;
   });
 
+  it('coalesces at most 16 MiB into one write', async () => {
+    const { writer, store } = newStoreWriter();
+    const data = new Uint8Array(7 * 2 ** 20);
+    const logs = logsOf(1, 6).map((log) => Object.assign(log, { data }));
+    await Promise.all(logs.map((log) => writer.append([log])));
+    expect(store.writes).toEqual(['store 1-1', 'store 2-3', 'store 4-5', 'store 6-6']);
+  });
+
   it('coalesces adjacent appends into one write and resolves each', async () => {
     const { writer, store, gate } = setUpBlocked();
     const done: string[] = [];
