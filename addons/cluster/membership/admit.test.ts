@@ -47,6 +47,21 @@ it('does not take a member for gone because a shutdown cut its check short', asy
   expect([a.members, addressOf(a, 'c')]).toEqual([['a', 'b', 'c'], c.address]);
 });
 
+it("does not move a member to an address that another cluster's namesake has taken since", async () => {
+  const sim = new ScriptedCluster();
+  const { a, c } = await sim.three();
+  const namesake = await sim.found('other', { id: 'c' });
+  // The leader waits two seconds for the silent address.
+  sim.cut([a], [c]);
+  const moved = await sim.restart(c, 'sim:new');
+  await sim.begin(moved, () => moved.cluster.join([a.address]).error());
+  await sim.run(500);
+  await sim.restart(moved, c.address);
+  await sim.restart(namesake, 'sim:new');
+  await sim.run(5000);
+  expect(addressOf(a, 'c')).toBe(c.address);
+});
+
 it('confirms a non-voter that was added while it was down only if its data passes', async () => {
   const sim = new ScriptedCluster();
   const a = await sim.found('a');
