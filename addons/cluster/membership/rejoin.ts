@@ -18,6 +18,8 @@ export async function rejoinIfRespelled(local: LocalServer, rejoin: () => Future
   for (;;) {
     await sleep(clock, POLL_MS, closing);
     if (closing.aborted) return;
+    // The members may never change, and `status()` would measure the disk each time.
+    if (raft.getConfiguration().index() <= 1) continue;
     const { members, configurationIndex, commitIndex } = raft.status();
     if (members.some((member) => member.id === id && member.address !== address)) break;
     if (configurationIndex > 1 && configurationIndex <= commitIndex) return;
