@@ -4,7 +4,7 @@ import { isNodeJS } from './is-node-js.ts';
 /** Engines store typed arrays up to this size inline, and a native call would move them out. */
 export const LARGEST_INLINE_BYTES = 64;
 
-const nativeCopy = isNodeJS() ? globalThis.Buffer.prototype.copy : null;
+const nativeCopy = isNodeJS() ? (globalThis.Buffer?.prototype.copy ?? null) : null;
 
 /**
  * Copies `from`, between `start` and `end`, to position `at` of `to`. Unlike `set`, it needs no view
