@@ -3,7 +3,7 @@ import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
 import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { RaftState } from '../../../index.ts';
 
-/** A program that awaits something slow before `serveCluster` is a plain node until then. */
+/** A program may await something slow before `serveCluster`, and its Raft node runs meanwhile. */
 const LATE = { serves: 'nothing' } as const;
 
 it('keeps a copy from campaigning before its program calls serveCluster', async () => {

@@ -40,7 +40,7 @@ export class Machines implements Tenant {
   readonly copied = new Set<ServerID>();
   /** The machines whose server is to leave, until it has. */
   readonly leaving = new Set<SimNode>();
-  /** The machines whose process began as a plain node, until it has joined. */
+  /** The machines whose process began without `serveCluster`, until it has joined. */
   readonly plain = new Set<NodeView>();
   /** The machines whose join may be changing their listed address. */
   readonly unsettled = new Set<SimNode>();

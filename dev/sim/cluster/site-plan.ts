@@ -24,7 +24,7 @@ export interface SitePlan {
   /** True if some starts call `serveCluster` late. */
   readonly servesLate: boolean;
   /**
-   * How long the servers are plain nodes: until they agree before the faults, until some time
+   * How long servers lack `serveCluster`: until they agree before the faults, until some time
    * during the faults, or until they agree again afterward. In the last case, none moves.
    */
   readonly plainUntil: 'formed' | 'midway' | 'healed' | null;
@@ -107,7 +107,7 @@ export function traitsOf(plan: SitePlan): string[] {
     'beside another cluster': plan.hasNeighbor,
     aliases: plan.hasAliases,
     'late serveCluster': plan.servesLate,
-    'plain nodes': plan.plainUntil !== null,
+    'without serveCluster': plan.plainUntil !== null,
   };
   return Object.keys(traits).filter((name) => traits[name]);
 }

@@ -38,9 +38,9 @@ const RESTORE_GRACE_MS = 10_000;
 const FORGETFUL = { snapshotThreshold: 8192, segmentBytes: 0 };
 /** How long a program may await something else between `newRaft` and `serveCluster`. */
 const SERVE_DELAYS_MS = [0, 0, 0, 1, 5, 50, 400, 1500] as const;
-/** How far into the faults a cluster may consist of plain nodes that move. */
+/** How far into the faults servers may move without `serveCluster`. */
 const MAX_PLAIN_MS = 10_000;
-/** How often a plain node looks whether it is to call `serveCluster`. */
+/** How often a server checks whether it should call `serveCluster`. */
 const PLAIN_POLL_MS = 200;
 /** These need a watched transport, or an operator who replaces disks. */
 const UNSUPPORTED_FAULTS: readonly FaultKind[] = [

@@ -1,6 +1,6 @@
 /**
  * Lets a server get to know another at an unlisted address, for row 4 of the identity rule. Ports
- * often list names and advertise IP addresses, so that every member looks unlisted, and a plain node
+ * often list names and advertise IP addresses, so that every member looks unlisted, and a Raft node
  * has no seeds to ask. It probes the listed addresses instead.
  */
 import { utf8ToString } from '../../../internal/bytes.ts';
