@@ -15,6 +15,7 @@ export interface CallContext {
   /**
    * Aborted when the caller gives up, the leadership ends, a restore begins, the node shuts down, or
    * the handler has returned. Pass it to {@link ClusterMember.apply}.
+   * `shutdown()` and `leave()` first give handlers half a second to finish.
    */
   readonly signal: AbortSignal;
 }
@@ -158,7 +159,8 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    * - not applied: `ERR_NOT_APPLIED`, whose `cause` is `ERR_UNKNOWN_REQUEST` if the leader has no such
    *   handler; `ERR_INVALID_COMMAND` or `ERR_COMMAND_TOO_LARGE` for the argument
    * - unknown: `ERR_OUTCOME_UNKNOWN`, or the error of an `apply` that the handler did not catch
-   * - applied: what the handler threw, with its name, message, code and `cause`; `ERR_NOT_CLONEABLE`
+   * - applied: what the handler threw, with its name, code, `cause` and 1,000 characters of its
+   *   message; `ERR_NOT_CLONEABLE`
    *
    * @example
    * ```ts
@@ -226,6 +228,8 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
   /**
    * Lists the servers in this server's configuration, and asks each for its `meta`. It needs no
    * leader, so call {@link ClusterMember.readIndex} first if the list must be current.
+   * Its connections stay open. After a member has failed to give its `meta`, that can stay `null`
+   * for another second.
    *
    * @param timeout default: 10,000
    * @returns a future. `meta` is `null` for a server that cannot tell, is silent for 2 seconds, or
@@ -252,7 +256,8 @@ export interface ClusterMember<Meta = Record<string, unknown>, Calls = object> {
    * Starts `job` in each term that this server leads, once the FSM has applied every earlier entry.
    * Its signal is aborted when the leadership ends, the node shuts down, or a restore begins, after
    * which it starts again. A job that throws is logged and started again, after a delay that doubles
-   * from 0.1 to 10 seconds. The next run waits until the last has returned. Separate calls are
+   * from 0.1 to 10 seconds. `quorate status` reports three failures in a row, until a run lasts 30
+   * seconds. The next run waits until the last has returned. Separate calls are
    * independent. **It is not a lock:** a deposed leader's job can still be running when its
    * successor's starts.
    *

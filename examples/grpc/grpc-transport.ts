@@ -29,7 +29,15 @@ const CLIENT_OPTIONS: grpc.ChannelOptions = {
   'grpc.enable_http_proxy': 0,
 };
 
-/** A gRPC transport, wire-compatible with github.com/Jille/raft-grpc-transport. */
+/**
+ * A gRPC transport, wire-compatible with github.com/Jille/raft-grpc-transport v1.6.1.
+ *
+ * - It does not pipeline the requests that it sends.
+ * - Followers detect a dead leader only when the heartbeat timeout expires.
+ * - Go servers on this transport do not distinguish empty from null `data` or `extensions`, so your
+ *   state machine must not either.
+ * - Go servers reject batches above `grpc.MaxRecvMsgSize`, which is 4 MiB by default.
+ */
 export class GrpcTransport implements Transport, WithPreVote, WithClose {
   readonly #address: string;
   readonly #credentials: grpc.ChannelCredentials;

@@ -230,6 +230,8 @@ async function shrinkRun<F extends FSM>(scenario: Scenario<F>, first: Failure): 
  * `Date`, `performance.now`, `Math.random`, `crypto.randomUUID` and timers are simulated while your
  * code runs. Works with any test runner. No Go equivalent.
  *
+ * It keeps a snapshot open across every entry, and ends each run by restoring the initial state.
+ *
  * @experimental
  * @throws RaftError `ERR_SIMULATION` on the first failing run. The message describes the failure,
  *   the shortest reproduction found and a `replay` option. When replaying, the error's `cause`
