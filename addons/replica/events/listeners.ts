@@ -25,9 +25,9 @@ export interface AppliedCommand {
  * @experimental
  */
 export interface ReplicaEvents {
-  /** A server has become a member. */
+  /** A server has become a member, after this replica became ready. */
   readonly join: Server;
-  /** A server was removed from the cluster. */
+  /** A server was removed from the cluster, after this replica became ready. */
   readonly leave: Server;
   /** This replica became the leader. */
   readonly leader: undefined;
@@ -50,8 +50,9 @@ export interface ReplicaEvents {
   readonly updated: undefined;
   /**
    * This replica needs a snapshot because the entries it is missing have been compacted. A listener
-   * can return a snapshot from any source that covers at least `index`; otherwise the leader sends
-   * its own.
+   * can return a snapshot that covers at least `index`, such as the bytes of any member's
+   * `replica.snapshot(index)`. The leader sends its own if there is none, or if yours is too old,
+   * belongs to another cluster, fails to load or takes more than 30 seconds.
    */
   readonly refresh: {
     /** The last log index in the leader's snapshot. */
