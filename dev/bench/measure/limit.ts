@@ -10,12 +10,13 @@ import type { Runner } from './round.ts';
 
 const PROGRAM = fileURLToPath(new URL('./limit-process.ts', import.meta.url));
 
-/** Runs three processes that only send bytes and sync them. */
+/** Runs three processes that do only what quorate's contract forces. */
 export async function limitRunner({ clients, bytes }: Clients): Promise<Runner> {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-limit-'));
   const processes: PeerProcess[] = [];
   const start = (name: string, ...args: string[]): PeerProcess => {
-    const started = new PeerProcess([process.execPath, PROGRAM, join(directory, name), ...args]);
+    const file = join(directory, name);
+    const started = new PeerProcess([process.execPath, PROGRAM, file, String(bytes), ...args]);
     processes.push(started);
     return started;
   };
@@ -32,6 +33,6 @@ export async function limitRunner({ clients, bytes }: Clients): Promise<Runner> 
     throw error;
   }
   const pids = processes.map(({ pid }) => pid);
-  const load = (seconds: number) => leader.request('load', { clients, bytes, seconds });
+  const load = (seconds: number) => leader.request('load', { clients, seconds });
   return { round: (length) => sampleLoad(pids, length, load), close };
 }

@@ -41,7 +41,7 @@ export interface ReplicaContender extends BaseContender {
   readonly isOnFollower?: boolean;
 }
 
-/** Three processes that only send bytes and sync them. */
+/** Three processes that do only what quorate's contract forces. */
 interface LimitContender extends BaseContender {
   readonly kind: 'limit';
 }
@@ -76,7 +76,7 @@ export const TUNED_GOGC = 400;
 
 /** Describes how a contender is tuned. */
 export function settingsOf(contender: Contender): string {
-  if (contender.kind === 'limit') return 'only sends and syncs';
+  if (contender.kind === 'limit') return 'only what the contract forces, `tuneGC()`';
   if (!('store' in contender)) return 'defaults';
   const gc = contender.kind === 'ts' ? '`tuneGC()`' : `\`GOGC=${TUNED_GOGC}\``;
   const { hasLargeBatches, tunesGC, maxRPCsInFlight, hasSnapshotWorker } = contender;
