@@ -282,3 +282,35 @@ it.each(['admin', 'nothing'] as const)('names a leader that serves %s', async (s
   await expect(join(c, [b.address], { timeout: 3000 })).rejects.toMatchObject({ cause });
   expect(reasons(logger)).toEqual([expect.stringContaining(`the leader ${text}. Add this`)]);
 });
+
+/** Restarts a voter whose leader, like a Go server, cannot confirm a join. */
+async function restartedUnderPlainLeader() {
+  const { sim, join } = setUp();
+  const logger = new CapturingLogger();
+  const a = await sim.found('a', { serves: 'nothing' });
+  const [b, old] = [await sim.start('b'), await sim.start('c')];
+  for (const one of [b, old]) await sim.call(a, () => a.raft.addVoter(one.id, one.address));
+  await sim.run(1000);
+  const c = await sim.restart(old, old.address, { logger });
+  return { sim, join, logger, b, c };
+}
+
+it('logs no advice for a member that has yet to learn the commit index', async () => {
+  const { sim, join, logger, b, c } = await restartedUnderPlainLeader();
+  await sim.until(() => c.raft.leader() !== '');
+  const status = c.raft.status.bind(c.raft);
+  const spy = vi
+    .spyOn(c.raft, 'status')
+    .mockImplementation(() => ({ ...status(), commitIndex: 0 }));
+  await expect(join(c, [b.address], { timeout: 3000 })).rejects.toThrow('is a member');
+  spy.mockRestore();
+  await join(c, [b.address]);
+  expect(reasons(logger)).toEqual([]);
+});
+
+it('does not tell a member to add itself while the leader has not contacted it', async () => {
+  const { join, logger, b, c } = await restartedUnderPlainLeader();
+  vi.spyOn(c.raft, 'leaderWithID').mockReturnValue({ id: '', address: '' });
+  await expect(join(c, [b.address], { timeout: 3000 })).rejects.toThrow('a at sim:a');
+  expect(reasons(logger)).toEqual([expect.stringContaining('has not contacted this member yet')]);
+});
