@@ -10,7 +10,9 @@ import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { Timestamp } from '../../../internal/time/timestamp.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
+import { KNOWN_SERVERS } from '../../../raft/core/identity/known-servers.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { readRecord } from '../../../raft/ports/stable.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
 import { STORE_FORMATS } from '../../../store/data-files.ts';
 import { newIndexedDBStore } from '../../../store/indexeddb/index.ts';
@@ -225,6 +227,18 @@ describe('library formats', () => {
     await expectRecorded(expect, 'snapshot-meta', JSON.parse(meta).Version, [
       formatBytes(utf8(meta)),
     ]);
+  });
+
+  it('writes and reads the stored guard of serveCluster in the recorded format', async ({
+    expect,
+  }) => {
+    const { raft, store } = await applyAndSnapshot(newDurableFSM());
+    raft.access.moves.guard();
+    await raft.barrier();
+    await raft.shutdown();
+    const line = `${KNOWN_SERVERS.name}: ${formatBytes(await store.get(KNOWN_SERVERS.key))}`;
+    await expectRecorded(expect, 'stable-guard', STORE_FORMATS.newLMDBStore, [line]);
+    expect(await readRecord(store, KNOWN_SERVERS)).toMatchObject({ guardsMoves: true });
   });
 
   it('writes and reads the tagged values of typed snapshots in the recorded format', async ({
