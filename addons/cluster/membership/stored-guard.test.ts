@@ -31,6 +31,45 @@ it('stores the guard once a join has listed the server where it is', async () =>
   expect(copy.raft.state()).toBe(RaftState.Follower);
 });
 
+it('heals a move although a moved server was elected before it called serveCluster', async () => {
+  const sim = new ScriptedCluster();
+  const start = (id: string) => startImported(sim, id, { members: 'a b c d e', ...LATE });
+  const [oldA, b, c] = [await start('a'), await start('b'), await start('c')];
+  const late = [await start('d'), await start('e')];
+  await sim.until(() => [oldA, b, c, ...late].every(({ raft }) => raft.clusterID() !== ''));
+  for (const { host } of late) host.crash('kill');
+  const a = await sim.restart(oldA, 'sim:new-a');
+  await sim.until(() => a.host.isLeader);
+  const all = [a, b, c];
+  for (const one of late) all.push(await sim.restart(one, `sim:new-${one.id}`));
+  const seeds = all.map(({ address }) => address);
+  for (const one of all) await sim.begin(one, () => one.serveCluster());
+  const joins = [];
+  for (const one of all) {
+    const { result } = await sim.begin(one, () => one.cluster.join(seeds, { timeout: 30_000 }));
+    joins.push(result.error());
+  }
+  expect(await sim.settle(Promise.all(joins))).toEqual(all.map(() => null));
+  expect(b.raft.status().members.map(({ address }) => address)).toEqual(seeds);
+});
+
+it('keeps a moved leader that calls serveCluster late, if a majority has stayed', async () => {
+  const sim = new ScriptedCluster();
+  const start = (id: string) => startImported(sim, id, { members: 'a b c', ...LATE });
+  const [old, b, oldC] = [await start('a'), await start('b'), await start('c')];
+  await sim.until(() => [old, b, oldC].every(({ raft }) => raft.clusterID() !== ''));
+  oldC.host.crash('kill');
+  const a = await sim.restart(old, 'sim:new');
+  await sim.until(() => a.host.isLeader);
+  const c = await sim.restart(oldC);
+  await sim.run(3000);
+  const term = a.raft.currentTerm();
+  await sim.begin(a, () => a.serveCluster());
+  await sim.run(3000);
+  await sim.call(a, () => a.cluster.join([b.address, c.address], { timeout: 30_000 }));
+  expect([a.host.isLeader, a.raft.currentTerm()]).toEqual([true, term]);
+});
+
 it('lets servers with aliases elect again after a failed trial of serveCluster', async () => {
   const sim = new ScriptedCluster();
   const servers = [];
