@@ -3,6 +3,7 @@ import { type LogStore, LogType, type StableStore } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { escapeName } from '../../internal/text.ts';
 import {
+  clusterIDAtStartup,
   IDENTITY,
   KEY_CURRENT_TERM,
   KNOWN_SERVERS,
@@ -115,7 +116,7 @@ export async function readSurvivor(
     isNew: known?.isNew ?? false,
     knownVoters: known?.voters.map(escapeName) ?? [],
     hasSnapshot: snapshot !== null,
-    clusterID: snapshot?.clusterID || clusterID,
+    clusterID: clusterIDAtStartup(clusterID, snapshot ? [snapshot] : []),
     lastIndex: (last ?? snapshot)?.index ?? 0,
     lastTerm: (last ?? snapshot)?.term ?? 0,
     members: latest.servers

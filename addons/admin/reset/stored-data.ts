@@ -15,6 +15,7 @@ import {
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
   asError,
+  clusterIDForReset,
   hasCode,
   IDENTITY,
   KEY_CURRENT_TERM,
@@ -79,7 +80,7 @@ export async function ownerOf(data: StoredData): Promise<Owner> {
   }
   return {
     id: identity.serverID,
-    clusterID: identity.clusterID || recovery?.clusterID || snapshot?.clusterID || '',
+    clusterID: clusterIDForReset(identity.clusterID, recovery, snapshot),
     addresses:
       configuration?.servers.flatMap((one) => (isDisklessWorker(one) ? [] : one.address)) ?? [],
     hasData,

@@ -1,6 +1,12 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { Configuration, type ServerID } from '../../configuration.ts';
-import { lineageAfterLoss, lineageOf, recoveredClusterID } from '../../core/identity/cluster-id.ts';
+import {
+  isOwnSnapshot,
+  mayStartLineage,
+  type Owner,
+  snapshotCheckFor,
+  termToAdopt,
+  wasGivenUp,
+} from '../../core/identity/snapshot-owner.ts';
 import type { ClusterID } from '../../core/state-parts.ts';
 import type { SnapshotMeta, SnapshotStore } from '../../ports/snapshot.ts';
 import {
@@ -10,65 +16,10 @@ import {
   RECOVERY,
   readRecord,
   readUint64,
-  type SnapshotEnd,
   type StableStore,
 } from '../../ports/stable.ts';
 import { compareSnapshots, dataLossError } from '../log/usable-log.ts';
 import type { NodeContext } from '../shared/context.ts';
-
-/** What a server knows about its own snapshots. */
-interface Owner {
-  readonly clusterID: ClusterID;
-  readonly serverID: ServerID;
-  /** The snapshot that its log depends on. */
-  readonly needed: SnapshotEnd;
-  /** True while a recovery at startup is pending, which picks a random cluster ID. */
-  readonly isRecovering?: boolean;
-}
-
-/** True if the snapshot has the shape of one that a recovery at startup writes. */
-function isFromStartupRecovery({
-  index,
-  configuration,
-  configurationIndex,
-}: SnapshotMeta): boolean {
-  return configurationIndex === index && configuration.servers.length === 1;
-}
-
-/** True if a recovery may have started a new lineage with this snapshot. */
-function mayStartLineage(meta: SnapshotMeta): boolean {
-  const { clusterID = '', configuration, index } = meta;
-  return (
-    isFromStartupRecovery(meta) || lineageOf(clusterID) === lineageAfterLoss(configuration, index)
-  );
-}
-
-/**
- * A snapshot without a cluster ID counts as the server's own, because Go writes none. A recovery
- * changes the cluster ID, so only the lineage is compared. That cannot tell apart two clusters that
- * were recovered without an ID.
- */
-function isOwn(meta: SnapshotMeta, owner: Owner): boolean {
-  const { clusterID = '', configuration, index } = meta;
-  if (clusterID === '' || lineageOf(clusterID) === lineageOf(owner.clusterID)) return true;
-  // The stable store learns the ID of a recovery only at the next start.
-  if (clusterID === recoveredClusterID(owner.clusterID, configuration, index, true)) return true;
-  return owner.isRecovering === true && isFromStartupRecovery(meta);
-}
-
-/**
- * True if the server's lineage began with a recovery that gave up this snapshot. The recovery's own
- * snapshot has the same index and term.
- */
-function wasGivenUp(
-  meta: SnapshotMeta,
-  { clusterID, serverID }: Pick<Owner, 'clusterID' | 'serverID'>,
-): boolean {
-  const lineage = lineageOf(clusterID);
-  if (!meta.clusterID || lineageOf(meta.clusterID) === lineage) return false;
-  const alone = new Configuration([{ id: serverID, address: '' }]);
-  return lineage === lineageAfterLoss(alone, meta.index);
-}
 
 /**
  * Throws if another cluster wrote one of the snapshots. Those from before a recovery may have any
@@ -78,7 +29,7 @@ function assertNoneForeign(newestFirst: readonly SnapshotMeta[], owner: Owner): 
   let hasOwn = false;
   for (const meta of newestFirst) {
     if (!hasOwn && compareSnapshots(meta, owner.needed) < 0) return;
-    if (!isOwn(meta, owner)) {
+    if (!isOwnSnapshot(meta, owner)) {
       if (wasGivenUp(meta, owner)) return;
       const own = owner.clusterID === '' ? 'has no cluster ID' : `is in cluster ${owner.clusterID}`;
       const text =
@@ -119,8 +70,7 @@ export async function assertStoresOfOneCluster(
   snaps: Pick<SnapshotStore, 'list'>,
 ): Promise<void> {
   const { clusterID, serverID } = await readRecord(stable, IDENTITY);
-  // A server that crashed while it installed its first snapshot learns the ID from that snapshot.
-  if (clusterID === '') return;
+  if (snapshotCheckFor(clusterID) !== 'cluster-id') return;
   const needed = await readRecord(stable, NEEDED_SNAPSHOT);
   const isRecovering = (await readRecord(stable, RECOVERY)) !== null;
   assertNoneForeign(await snaps.list(), { clusterID, serverID, needed, isRecovering });
@@ -147,13 +97,15 @@ export async function assertSnapshotTermReached(
   stable: StableStore,
   snaps: Pick<SnapshotStore, 'list'>,
 ): Promise<void> {
-  if ((await readRecord(stable, IDENTITY)).clusterID !== '') return;
+  if (snapshotCheckFor((await readRecord(stable, IDENTITY)).clusterID) !== 'term') return;
   const [newest] = await snaps.list();
-  if (!newest?.clusterID) return;
+  if (newest === undefined) return;
+  const neededTerm = termToAdopt(newest);
+  if (neededTerm === null) return;
   const currentTerm = await readUint64(stable, KEY_CURRENT_TERM);
-  if (currentTerm >= newest.term) return;
+  if (currentTerm >= neededTerm) return;
   const text =
-    `current term ${currentTerm} is below ${newest.term}, the term of snapshot ${newest.id}: ` +
+    `current term ${currentTerm} is below ${neededTerm}, the term of snapshot ${newest.id}: ` +
     'the stable store was deleted, or another Raft node uses the same snapshot directory';
   throw new RaftError('ERR_STATE_CORRUPT', text);
 }
