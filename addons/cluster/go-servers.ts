@@ -1,4 +1,5 @@
 import type { ServerAddress } from '../../index.ts';
+import { clusterIDInProbe } from '../../raft/internal.ts';
 import type { RaftProbeResult } from '../admin/diagnosis/status-responses.ts';
 
 const FIRST_PAUSE_MS = 1000;
@@ -13,8 +14,8 @@ interface Verdict {
 }
 
 /** Only quorate sends these fields. */
-export function mayBeGo({ clusterID, needsClusterID, isNew }: RaftProbeResult): boolean {
-  return clusterID === undefined && needsClusterID === undefined && isNew === undefined;
+export function mayBeGo(probe: RaftProbeResult): boolean {
+  return clusterIDInProbe(probe) === null && probe.isNew === undefined;
 }
 
 /**

@@ -1,4 +1,5 @@
 import { type FollowerStatus, type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
+import { surveyedClusterID } from '../../../raft/internal.ts';
 import type { AdminStatus, RollCallStatus } from '../admin-status.ts';
 import { isDisklessWorker } from '../diskless-workers.ts';
 import { WAITING } from '../empty-status.ts';
@@ -113,13 +114,6 @@ export function isQuorumRuledOut({ servers, counts, reference }: ClusterView): b
 /** Sorts the newest log first. */
 export const byNewestLog = (one: AdminStatus, other: AdminStatus): number =>
   other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex;
-
-/** Returns the most common cluster ID. Used when the queried server is empty. */
-function commonClusterID(statuses: readonly AdminStatus[]): string {
-  const ids = statuses.map(({ clusterID }) => clusterID).filter((id) => id !== '');
-  const countOf = (id: string): number => ids.filter((other) => other === id).length;
-  return ids.toSorted((one, other) => countOf(other) - countOf(one))[0] ?? '';
-}
 
 /**
  * Returns the highest-term leadership claim. A follower may vouch for a leader that returns no
@@ -310,7 +304,7 @@ export function isQuorumStalled({ servers, counts }: ClusterView): boolean {
 
 /** Determines the leader and each server's condition in the queried server's cluster. */
 export function buildClusterView(survey: StatusResponses): ClusterView {
-  const clusterID = survey.identity.clusterID || commonClusterID(statusesOf(survey));
+  const clusterID = surveyedClusterID(survey.identity.clusterID, statusesOf(survey));
   const identity = { ...survey.identity, clusterID };
   const own = statusesOf({ ...survey, identity });
   const claim = leaderClaim(survey, own);

@@ -1,5 +1,6 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
 import { cliCommand } from '../../../internal/shell-command.ts';
+import { isSoughtCluster } from '../../../raft/internal.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import {
   isNewIn,
@@ -45,7 +46,7 @@ export function contactOf({ servers }: StatusResponses, address: string): AdminS
 /** Returns the self-declared leader of this cluster with the highest term. */
 export function leaderOf(survey: StatusResponses, clusterID: string): AdminStatus | undefined {
   return statusesOf(survey)
-    .filter((status) => status.role === 'Leader' && [status.clusterID, ''].includes(clusterID))
+    .filter((status) => status.role === 'Leader' && isSoughtCluster(clusterID, status.clusterID))
     .sort((a, b) => b.term - a.term)[0];
 }
 

@@ -4,7 +4,7 @@ import type { LeaderInfo, ServerAddress } from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { escapeName, QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
-import { asError, mayBeOriginal } from '../../../raft/internal.ts';
+import { asError, clusterIDInProbe, mayBeOriginal } from '../../../raft/internal.ts';
 import { identify, UnsupportedServerError } from '../call-once.ts';
 import { dialAddress, type LocalServer } from '../local-server.ts';
 import type { Identity } from '../requests.ts';
@@ -45,8 +45,7 @@ function isOriginal({ raft }: LocalServer, there: Identity | Error, claimant: Id
     (lastIndex > 0 || claimant.lastIndex === 0);
   if (there instanceof UnsupportedServerError) {
     const { probe } = there;
-    const clusterID = probe?.clusterID ?? (probe?.needsClusterID ? '' : null);
-    return probe?.id === escapeName(claimant.id) && hasSameData(probe, clusterID);
+    return probe?.id === escapeName(claimant.id) && hasSameData(probe, clusterIDInProbe(probe));
   }
   // Both addresses may lead to one process, as an IP address and a name do.
   if (isError(there) || there.address === claimant.address) return false;

@@ -4,6 +4,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import type { Random } from '../../../internal/random.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import {
+  belongsToCluster,
   IDENTITY,
   KEY_CURRENT_TERM,
   newestSnapshot,
@@ -36,7 +37,7 @@ export async function restoreStore(
   const { snapshots } = store;
   const identity = await readRecord(store, IDENTITY);
   const request = await readRecord(store, RECOVERY);
-  const hasCluster = identity.clusterID !== '' || (request !== null && !request.isRestore);
+  const hasCluster = belongsToCluster(identity.clusterID, request !== null && !request.isRestore);
   if (hasCluster || (await store.lastIndex()) > 0 || (await snapshots.list()).length > 0)
     throw notEmptyError('one with data');
   await writeRecord(store, RECOVERY, {
