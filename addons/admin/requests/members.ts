@@ -16,6 +16,7 @@ import {
   oneOf,
   type Validator,
 } from '../../../internal/validators.ts';
+import { formatClusterID } from '../../../raft/internal.ts';
 import type { AdminStatus } from '../admin-status.ts';
 import { findMember, readNothing } from './bodies.ts';
 import {
@@ -69,7 +70,7 @@ export const TRANSFER = adminRequest(41, 'transfer', readTransfer, readNothing);
 /** Throws if a request was meant for another cluster, such as one that used this address before. */
 export function assertClusterID(status: Pick<AdminStatus, 'clusterID'>, clusterID: string): void {
   if (status.clusterID === clusterID) return;
-  const [own, other] = [status.clusterID, clusterID].map((id) => id || 'unknown');
+  const [own, other] = [status.clusterID, clusterID].map(formatClusterID);
   const text = `expected a request for cluster ${own}, got one for cluster ${other}`;
   throw new RaftError('ERR_CLUSTER_MISMATCH', text);
 }

@@ -4,7 +4,7 @@ import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { freeBuffer } from '../../../internal/free-buffer.ts';
 import { cliCommand } from '../../../internal/shell-command.ts';
 import { printable, QUORATE } from '../../../internal/text.ts';
-import { asError } from '../../../raft/internal.ts';
+import { asError, formatClusterID } from '../../../raft/internal.ts';
 import { nullIfMissing } from '../../../store/internal.ts';
 import { readArchiveFile } from '../../admin/archive/archive-file.ts';
 import { statusesOf } from '../../admin/diagnosis/status-responses.ts';
@@ -30,7 +30,7 @@ const POLL_MS = 250;
 
 function adviceForReplicas(clusterID: string): string {
   return `These are replicas: restoring them creates a new cluster.
-current cluster ID: ${printable(clusterID) || 'unknown'}
+current cluster ID: ${printable(formatClusterID(clusterID))}
 do: check the backup before you stop any replica: ${QUORATE} inspect FILE
 do: follow ${REPLICA_RUNBOOKS.restore}`;
 }

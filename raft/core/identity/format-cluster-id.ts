@@ -1,0 +1,6 @@
+import type { ClusterID } from '../state-parts.ts';
+
+/** Formats a cluster ID for a message. `--accept-data-loss` takes the same text. */
+export function formatClusterID(clusterID: ClusterID): string {
+  return clusterID || 'unknown';
+}
