@@ -23,7 +23,7 @@ it.each<[string, StatusOverrides]>([
     /writes would stop.*wait until b has caught up/s,
   );
   expect(formatPlan(planChange(view, { action: 'remove', id: 'b' })).join('\n')).toMatch(
-    /CATCHING UP.*Now writes stop if one more voter fails/s,
+    /CATCHING UP.*afterward, writes stop if one more voter fails/s,
   );
 });
 
@@ -82,4 +82,16 @@ it("does not tell a clone's operator to stop the original's non-voter", () => {
   expect(adviceAfter(planChange(view, { action: 'remove', id: 'd' }))).toEqual([
     expect.stringMatching(/^unless d belongs to a cluster/),
   ]);
+});
+
+it.each<[string, StatusOverrides, string]>([
+  ['running', {}, 'Now 1 voter may fail. Afterward writes stop if one more voter fails.'],
+  [
+    'stopped',
+    { a: withFollowers({ sinceLastContactMs: 60_000 }), c: CONNECTION_REFUSED },
+    'Both now and afterward, writes stop if one more voter fails.',
+  ],
+])('says whether removing a %s voter changes the failure tolerance', (_, changes, sentence) => {
+  const plan = planChange(viewWith(changes), { action: 'remove', id: 'c' });
+  expect(formatPlan(plan)).toContain(sentence);
 });

@@ -132,13 +132,14 @@ export function formatPlan(plan: Plan): string[] {
     suffrageLabel(after, name) + (name === id ? '  <-' : ''),
   ]);
   const willRun = new Set([...running, id]);
+  const now = formatTolerance(toleranceOf(leader.members, running));
+  const afterward = formatTolerance(toleranceOf(after, willRun));
   const isNewReplica = leader.isReplica && action === 'add';
   const mayBeReplaced = leader.isReplica && action === 'remove' && !running.has(id);
   const warning = `If ${id} rejoins with an empty directory, destroy its original one: starting that can lose writes.`;
   return [
     ...formatTable([['server', 'address', 'state', 'now', 'afterward'], ...rows]),
-    `Now ${formatTolerance(toleranceOf(leader.members, running))}. ` +
-      `Afterward ${formatTolerance(toleranceOf(after, willRun))}.`,
+    now === afterward ? `Both now and afterward, ${now}.` : `Now ${now}. Afterward ${afterward}.`,
     ...(needsTransfer(plan) ? [`${id} will transfer leadership first.`] : []),
     ...(mayBeReplaced ? [warning] : []),
     ...(isNewReplica ? [`${id} will be a nonvoter if it was started with voter: false.`] : []),
