@@ -55,3 +55,12 @@ it('moves nothing if the store is empty', async () => {
   await withStore(directory, () => {});
   expect((await quorateWithInput([], 'reset', directory)).out).toContain('nothing was reset');
 });
+
+it.each(['--yes', '-y'])('rejects %s, and says what to type instead', async (flag) => {
+  const directory = await temporaryDirectory(onTestFinished);
+  const oldID = await withStore(directory, loadID);
+  const { code, err } = await quorateWithInput([], 'reset', directory, flag);
+  expect(err).toMatch(/run it without --yes.*--accept-data-loss/s);
+  expect(code).toBe(2);
+  expect(await withStore(directory, loadID)).toBe(oldID);
+});
