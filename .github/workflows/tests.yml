@@ -50,6 +50,7 @@ jobs:
           npm run test:slow --
           addons/admin/archive/archive addons/cli/verify addons/gossip/stream-server
           addons/replica/backup/ addons/replica/reset/reset-store addons/replica/start
+          dev/processes/scenarios/killed-leader dev/release/directories/
           internal/log/ raft/core/ raft/runtime/
           store/lmdb/block-log store/lmdb/corrupt-pages store/lmdb/lmdb-
           transport/conformance transport/network/hostile transport/network/large-transfers

@@ -63,7 +63,7 @@ export const spaceMutants: readonly Mutant[] = [
     find: 'newestFirst(oldestKept, parsed) < 0',
     replace: 'newestFirst(oldestKept, parsed) <= 0',
     search: 'smallDisks',
-    test: 'raft/test/space/retain.test.ts',
+    test: 'raft/test/space/retain.slow.test.ts',
   },
   {
     name: 'retained-snapshots-reaped',
@@ -72,7 +72,7 @@ export const spaceMutants: readonly Mutant[] = [
     find: 'Math.max(current, this.#retain - 2)',
     replace: 'current',
     search: 'smallDisks',
-    test: 'raft/test/space/retain.test.ts',
+    test: 'raft/test/space/retain.slow.test.ts',
   },
   {
     name: 'restore-ignores-followers',
