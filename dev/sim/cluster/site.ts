@@ -256,7 +256,7 @@ export class Site {
     const hasJoined = (host: Host): boolean => {
       const server = this.#serviceOn(host)?.server;
       if (server?.hasJoined !== true || !hasStoredGuard(host)) return false;
-      return server.raft.access.moves.unfound().length === 0;
+      return server.raft.access.moves.unfound().every((id) => absent.has(id));
     };
     if (!served.every(hasJoined)) return false;
     const wanted = nodes.map((host) => {
