@@ -75,3 +75,8 @@ it('predicts a stop only for a server that does not know its spare space', () =>
   expect(causeOf(null)).toContain('100 MB of disk space left, and will stop');
   expect(causeOf(4e7)).toContain('only 40 MB of disk space to spare');
 });
+
+it('names the spare space that ends its warning', () => {
+  const [finding] = diagnose({ b: { spareDiskBytes: 4e7 } }).findings;
+  expect(finding?.advice[0]).toContain('until it has 250 MB to spare');
+});

@@ -13,7 +13,7 @@ import {
 } from '../../../dev/documentation/status-fixtures.ts';
 import { renderTerminalSVG, withEscapes } from '../../../dev/documentation/terminal-svg.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
-import type { DiagnosisInput } from '../../admin/diagnosis/status-responses.ts';
+import type { DiagnosisInput, StatusResponse } from '../../admin/diagnosis/status-responses.ts';
 import { formatJSON } from '../terminal/format.ts';
 import { statusLines } from './lines.ts';
 
@@ -79,6 +79,19 @@ it.each([
     for (const { id, address } of members) expect(text).toContain(`${id} at ${address}`);
     expect(lines.filter((line) => /^\S+-[bc] +(follower|WAITING)/.test(line))).toHaveLength(2);
   }
+});
+
+it.each([
+  ['no server knows the commit index', ['b', 'c']],
+  ['only c does', ['b']],
+  ['only b does', ['c']],
+])('never shows all for a replaying server under a Go leader, if %s', (_, ids) => {
+  const go: StatusResponse = { kind: 'raft', id: '', term: 4, lastIndex: LAST };
+  const started = Object.fromEntries(ids.map((id) => [id, { commitIndex: 0, fsmIndex: 7 }]));
+  const diagnosis = diagnoseCluster(clusterFixture({ a: go, ...started }));
+  const text = statusLines(diagnosis, (_, part) => part).join('\n');
+  for (const id of ids) expect(text).toMatch(new RegExp(`^${id} .* (7|-18,197) `, 'm'));
+  expect(text).not.toContain('entry 0');
 });
 
 it('strips control characters sent by a server', () => {

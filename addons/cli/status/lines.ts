@@ -39,7 +39,7 @@ function headLines(diagnosis: Diagnosis, style: Style): string[] {
   const head = `${style('bold', style(COLORS[health], health))}${first.slice(health.length)}`;
   if (term === 0) return [head, ...rest];
   const name = printable(clusterName || clusterID.slice(0, 8) || '?').slice(0, 32);
-  const facts = `cluster ${name}, term ${term}, entry ${humanizeCount(commitIndex)}`;
+  const facts = `cluster ${name}, term ${term}, entry ${commitIndex ? humanizeCount(commitIndex) : '?'}`;
   const gap = WIDTH - `${health}  ${summary}${facts}`.length;
   return gap < 2
     ? [head, ...rest, style('dim', facts)]
@@ -57,7 +57,8 @@ function cellsOf(row: ServerRow, diagnosis: Diagnosis): Cell[] {
   const stalledAt = isStalled && diagnosis.servers.find((one) => one.id === leader)?.lastIndex;
   const entry = (index: number | null, all = commitIndex): string => {
     if (index === null) return '?';
-    if (leader === '' || isLeader || has('committed-conflict')) return humanizeCount(index);
+    const isComparable = leader !== '' && all > 0 && !has('committed-conflict');
+    if (isLeader || !isComparable) return humanizeCount(index);
     return index >= all ? 'all' : humanizeCount(index - all);
   };
   const lastContact = sinceLastContactMs === null ? '?' : humanizeDuration(sinceLastContactMs);

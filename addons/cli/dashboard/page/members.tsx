@@ -12,7 +12,7 @@ function shown(value: number | null, show: (value: number) => string): string {
 }
 
 function formatLag(row: ServerRow, index: number | null, { commitIndex }: Diagnosis): string {
-  if (row.role === 'DIVERGED') return shown(index, humanizeCount);
+  if (row.role === 'DIVERGED' || commitIndex === 0) return shown(index, humanizeCount);
   return shown(index, (own) =>
     own >= commitIndex ? 'all' : `−${humanizeCount(commitIndex - own)}`,
   );
