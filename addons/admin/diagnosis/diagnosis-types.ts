@@ -95,6 +95,7 @@ export interface Diagnosis {
   /** Empty if there is none. */
   readonly leader: ServerID;
   readonly term: number;
+  /** 0 if it is unknown. */
   readonly commitIndex: number;
   readonly configurationIndex: number;
   readonly commitLatencyMs: number | null;

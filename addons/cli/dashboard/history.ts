@@ -11,7 +11,7 @@ function writesPerSecond(before: Diagnosis | null, now: Diagnosis): number | nul
 }
 
 function lagOf({ fsmIndex }: ServerRow, { commitIndex }: Diagnosis): number | null {
-  return fsmIndex === null ? null : Math.max(0, commitIndex - fsmIndex);
+  return fsmIndex === null || commitIndex === 0 ? null : Math.max(0, commitIndex - fsmIndex);
 }
 
 /** A bounded time series of metrics from recent diagnoses. */

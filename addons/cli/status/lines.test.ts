@@ -87,7 +87,7 @@ it.each([
   ['only b does', ['c']],
 ])('never shows all for a replaying server under a Go leader, if %s', (_, ids) => {
   const go: StatusResponse = { kind: 'raft', id: '', term: 4, lastIndex: LAST };
-  const started = Object.fromEntries(ids.map((id) => [id, { commitIndex: 0, fsmIndex: 7 }]));
+  const started = Object.fromEntries(ids.map((id) => [id, { commitIndex: 7, fsmIndex: 7 }]));
   const diagnosis = diagnoseCluster(clusterFixture({ a: go, ...started }));
   const text = statusLines(diagnosis, (_, part) => part).join('\n');
   for (const id of ids) expect(text).toMatch(new RegExp(`^${id} .* (7|-18,197) `, 'm'));
