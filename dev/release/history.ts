@@ -6,8 +6,8 @@ import { ROOT } from '../root.ts';
 /** The directory with one fixture folder per release, relative to the repository root. */
 export const RELEASES = 'dev/release/directories/releases';
 
-/** The commit of 3.0.0, the last release before the first tag. */
-export const UNTAGGED_RELEASE = '1ba6148ef931e86e1333c7e288bb27e970981635';
+/** The commit of 3.1.0, the last release before the first tag. */
+export const UNTAGGED_RELEASE = '7af883cbac3e7e29dffcd6bd05e1767d789d9f4a';
 
 /** Runs git and returns its trimmed stdout. @throws Error if git fails */
 export function git(args: readonly string[], cwd = ROOT): string {

@@ -30,8 +30,9 @@ const STEPS = [
 
 beforeAll(async () => {
   if (tag !== null) return;
-  // Each version has fixtures, so a second one after 3.0.0 means that this clone lacks a tag.
-  const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !/^[1-3]\.0\.0/.test(one));
+  // Each version has fixtures, so a second one after 3.1.0 means that this clone lacks a tag.
+  const untagged = /^([1-3]\.0|3\.1)\.0/;
+  const versions = (await readdir(join(ROOT, RELEASES))).filter((one) => !untagged.test(one));
   expect(versions, 'the last release has no tag: fetch the full history and tags').toHaveLength(1);
 });
 
