@@ -6,7 +6,7 @@ import { collectHealthInput, type SurveyClient, takeSurvey } from './survey/take
 
 function newSurveyClient(connection: Connection): SurveyClient {
   return {
-    nowMs: Date.now,
+    nowMs: () => connection.clock.wallTime().getTime(),
     query: (to) => queryServer(connection, to),
     healthCheck: (to, others) =>
       connection.call(to, HEALTH_CHECK, others, 2 * HEALTH_PROBE_TIMEOUT_MS),
