@@ -86,7 +86,7 @@ export const spaceMutants: readonly Mutant[] = [
   {
     name: 'log-compacted-behind-lost-snapshot',
     title: 'a log on disk is compacted behind a snapshot that a restart loses',
-    file: 'raft/runtime/space/space-keeper.ts',
+    file: 'raft/runtime/space/kept-entries.ts',
     find: 'if (facts.policy.keepsWholeLog) {',
     replace: 'if (false) {',
     search: 'smallDisks',
