@@ -69,7 +69,7 @@ const dataFile = async () => (await readFile(join(path, 'data.mdb'))).toString('
 describe('blocks', () => {
   it('adds blocks without reading any, and verifies each once in a sequential read', async () => {
     const { store, environment } = await open();
-    const getBinary = vi.spyOn(environment.logs, 'getBinaryFast');
+    const getBinary = vi.spyOn(environment.databases.logs, 'getBinaryFast');
     await store.storeLogs(commands(1, 10));
     await store.storeLogs(commands(11, 20));
     expect(getBinary).not.toHaveBeenCalled();

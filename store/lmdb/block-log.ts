@@ -141,7 +141,7 @@ export class BlockLog {
     blocks: readonly KeyedRecord[],
     after: LogSummary,
   ): Promise<void> {
-    const { logs, root } = this.#environment;
+    const { logs, root } = this.#environment.databases;
     const metadata = encodeSummary(after, this.last === 0 ? null : this.#summary);
     await this.#environment.commit(() => {
       for (const key of removedKeys) logs.remove(key);
@@ -255,16 +255,16 @@ export class BlockLog {
   }
 
   #rootRecord(key: string): Uint8Array | undefined {
-    const { root, path } = this.#environment;
-    return readBinary(root, utf8(key), `the key "${key}"`, path);
+    const { databases, path } = this.#environment;
+    return readBinary(databases.root, utf8(key), `the key "${key}"`, path);
   }
 
   /** Returns a view that is valid only until the next lookup in any LMDB database. */
   #blockRecord(key: number): Uint8Array | undefined {
-    const { logs, path } = this.#environment;
+    const { databases, path } = this.#environment;
     setInt64(lookupKeyView, 0, key);
     try {
-      const bytes = logs.getBinaryFast(lookupKey);
+      const bytes = databases.logs.getBinaryFast(lookupKey);
       return bytes && new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
     } catch (thrown) {
       throw readError(thrown, `log ${key}`, path);
@@ -286,9 +286,9 @@ export class BlockLog {
   }
 
   #keys(range: KeyRange): Uint8Array[] {
-    const { logs, path } = this.#environment;
+    const { databases, path } = this.#environment;
     try {
-      return [...logs.getKeys(range)];
+      return [...databases.logs.getKeys(range)];
     } catch (thrown) {
       throw readError(thrown, 'the log', path);
     }

@@ -91,8 +91,8 @@ describe('LMDBStore', () => {
     const environment = await LMDBEnvironment.open(path, 'newLMDBStore');
     const store = new LMDBStore(environment);
     opened.push(store);
-    const getStats = vi.spyOn(Object.getPrototypeOf(environment.root), 'getStats');
-    const getKeys = vi.spyOn(environment.logs, 'getKeys');
+    const getStats = vi.spyOn(Object.getPrototypeOf(environment.databases.root), 'getStats');
+    const getKeys = vi.spyOn(environment.databases.logs, 'getKeys');
     await store.storeLogs(entries(1, 3));
     expect(getStats).not.toHaveBeenCalled();
     expect(getKeys).not.toHaveBeenCalled();

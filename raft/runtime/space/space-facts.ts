@@ -44,6 +44,6 @@ export function snapshotsPileUp({ snapshots }: SpaceFacts): boolean {
 
 /** What a log that never shrinks once takes is lost to the snapshots, so it is kept this small. */
 export function fileShareOf({ log, snapshots }: SpaceFacts): number {
-  const isShared = log?.neverShrinks && log.device === snapshots?.device;
+  const isShared = log?.keepsFreePages && log.device === snapshots?.device;
   return isShared ? log.totalBytes / 16 : Number.POSITIVE_INFINITY;
 }

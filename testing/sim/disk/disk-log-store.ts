@@ -40,7 +40,7 @@ export class DiskStore implements LogStore, StableStore {
     this.#readDelayMs = readDelayMs;
     const { capacity } = disk;
     if (capacity === null) return;
-    const measure = () => ({ ...capacity.measureLog(), neverShrinks: true });
+    const measure = () => ({ ...capacity.measureLog(), keepsFreePages: true });
     this.measureSpace = async () => this.read(measure);
   }
 
