@@ -3,7 +3,6 @@
  * around the whole item, `{ tag: [numbers, item] }`, so the item's own bytes stay as they are.
  */
 
-import { concatBytes } from '../bytes.ts';
 import { MsgpackError } from '../msgpack/error.ts';
 
 /** These numbers are part of the stored formats. They continue those of `Tag`. */
@@ -21,12 +20,18 @@ const NONE: readonly number[] = [];
 
 /** Returns a copy of an encoded item with a note around it. */
 export function withNote(tag: number, numbers: readonly number[], item: Uint8Array): Uint8Array {
-  const note = new Uint8Array(HEAD_BYTES + NUMBER_BYTES * numbers.length);
-  note.set([0x81, tag, 0x92, 0xc6]);
-  const view = new DataView(note.buffer);
-  view.setUint32(HEAD_BYTES - NUMBER_BYTES, NUMBER_BYTES * numbers.length);
-  for (const [at, one] of numbers.entries()) view.setUint32(HEAD_BYTES + NUMBER_BYTES * at, one);
-  return concatBytes([note, item]);
+  const sizeBytes = NUMBER_BYTES * numbers.length;
+  const bytes = new Uint8Array(HEAD_BYTES + sizeBytes + item.length);
+  setUint32(bytes, 0, 0x8100_92c6 + (tag << 16));
+  setUint32(bytes, HEAD_BYTES - NUMBER_BYTES, sizeBytes);
+  for (const [at, one] of numbers.entries()) setUint32(bytes, HEAD_BYTES + NUMBER_BYTES * at, one);
+  bytes.set(item, HEAD_BYTES + sizeBytes);
+  return bytes;
+}
+
+/** A `DataView` would move a small array out of the heap, which costs more than the whole note. */
+function setUint32(bytes: Uint8Array, offset: number, value: number): void {
+  for (let at = 0; at < NUMBER_BYTES; at += 1) bytes[offset + at] = value >>> (24 - 8 * at);
 }
 
 /** True if an encoded item begins with a note. */
