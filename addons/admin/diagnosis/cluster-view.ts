@@ -1,4 +1,10 @@
-import { type FollowerStatus, type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
+import {
+  type FollowerStatus,
+  type LeaderInfo,
+  type Server,
+  type ServerID,
+  ServerSuffrage,
+} from '../../../index.ts';
 import { surveyedClusterID } from '../../../raft/internal.ts';
 import type { AdminStatus, RollCallStatus } from '../admin-status.ts';
 import { isDisklessWorker } from '../diskless-workers.ts';
@@ -80,6 +86,8 @@ export interface ClusterView {
   readonly counts: Counts;
   /** The most complete one; `null` if a server claims to lead. */
   readonly rollCall: RollCallView | null;
+  /** The servers that may have a newer log, and that were not queried. Empty if there is a leader. */
+  readonly unlisted: readonly LeaderInfo[];
 }
 
 const statusIn = (response: StatusResponse): AdminStatus | null =>
@@ -88,6 +96,12 @@ const statusIn = (response: StatusResponse): AdminStatus | null =>
 /** Returns the server ID in a response; empty if there is none. */
 export const idIn = (response: StatusResponse): ServerID =>
   response.kind === 'raft' ? response.id : (statusIn(response)?.id ?? '');
+
+/** Returns the servers' IDs. */
+export const idsOf = (servers: readonly LeaderInfo[]): ServerID[] => servers.map(({ id }) => id);
+
+/** Lists the servers' IDs for a message. */
+export const namesOf = (servers: readonly LeaderInfo[]): string => idsOf(servers).join(', ');
 
 /** Returns the members running in another cluster with the same name, as after a recovery. */
 export const splitBrainMembers = ({ servers }: ClusterView): ServerView[] =>
@@ -104,7 +118,9 @@ function mayHaveLeader({ condition, status }: ServerView): boolean {
 }
 
 /** True if so many voters are stopped, empty or leaderless that the rest are not a quorum. */
-export function isQuorumRuledOut({ servers, counts, reference }: ClusterView): boolean {
+export function isQuorumRuledOut({ servers, counts, reference, unlisted }: ClusterView): boolean {
+  // The voters may have changed.
+  if (unlisted.length > 0) return false;
   // An empty server that knows no other voter cannot speak for the cluster it is meant to join.
   if (!reference?.hasData && counts.voters <= 1) return false;
   const possible = servers.filter((server) => server.isVoter && mayHaveLeader(server));
@@ -294,6 +310,20 @@ function serversOf(
     .filter(({ isMember, condition }) => isMember || condition !== 'address-taken');
 }
 
+/** Returns the senders that a leaderless server reports, unless the survey has covered them. */
+function unlistedBeside(servers: readonly ServerView[], survey: StatusResponses): LeaderInfo[] {
+  // This includes a member at another's address, which the view lacks.
+  const statuses = survey.servers.flatMap(({ response }) => statusIn(response) ?? []);
+  const isCovered = ({ id, address }: LeaderInfo): boolean =>
+    statuses.some((one) => one.id === id && one.address === address) ||
+    servers.some((one) => one.id === id && (one.address === address || idIn(one.response) === id));
+  const senders = statusesOf(survey).flatMap(({ leader, unlisted }) =>
+    leader === '' ? unlisted : [],
+  );
+  const latest = new Map(senders.map((sender) => [sender.id, sender]));
+  return [...latest.values()].filter((sender) => !isCovered(sender));
+}
+
 /** True if enough voters are running for a quorum, but only with some whose disks are stalled. */
 export function isQuorumStalled({ servers, counts }: ClusterView): boolean {
   const stalled = servers.filter((one) => one.isVoter && one.isWorking && one.status?.diskStall);
@@ -320,5 +350,7 @@ export function buildClusterView(survey: StatusResponses): ClusterView {
   const leaderID = claim?.role === 'Leader' ? claim.id : claim?.leader;
   const leader = (canCommit && servers.find(({ id }) => id === leaderID)) || null;
   const counts = { voters: voters.length, working: working.length, hasLeader: leader !== null };
-  return { timeMs: survey.timeMs, clusterID, reference, leader, servers, counts, rollCall };
+  const unlisted = leader === null ? unlistedBeside(servers, survey) : [];
+  const { timeMs } = survey;
+  return { timeMs, clusterID, reference, leader, servers, counts, rollCall, unlisted };
 }

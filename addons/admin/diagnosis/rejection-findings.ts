@@ -26,6 +26,7 @@ export function divergence({ reference }: ClusterView, { id, address }: ServerVi
 
 /** True if the sender has since joined this cluster, or has a finding of its own. */
 function isAccountedFor(cluster: ClusterView, survey: StatusResponses, peer: RejectedPeer) {
+  if (cluster.unlisted.some(({ id }) => id === peer.id)) return true;
   if (memberStatuses(cluster, survey).get(peer.address)?.id === peer.id) return true;
   return cluster.servers.some(
     ({ id, address }) =>

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { voters } from '../../../dev/fixtures/core.ts';
+import { ServerSuffrage } from '../../../index.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import { DISKLESS_WORKER_PREFIX } from '../../admin/diskless-workers.ts';
 import { EMPTY_STATUS } from '../../admin/empty-status.ts';
@@ -42,6 +43,31 @@ it.each<[string, string, Partial<AdminStatus>, string | null]>([
       member.id === 'b' ? statusOf({ ...member, via: '', response }, survivor) : new Error(''),
   }));
   expect(findRecoveryBlocker(survivor, responses)).toEqual(
+    reason && expect.stringContaining(reason),
+  );
+});
+
+it.each<[string, Partial<AdminStatus>, string | null]>([
+  ['lists the survivor', WITH_SURVIVOR, 'x has a newer log'],
+  ["has dropped this cluster's addresses", {}, null],
+  ['has an older log', { ...WITH_SURVIVOR, lastIndex: 5, leader: '' }, null],
+  ['has lost its data', { ...EMPTY_STATUS, id: 'x' }, null],
+])('checks an unlisted sender that %s', (_, fields, reason) => {
+  const member = { id: 'x', address: 'x:1', suffrage: ServerSuffrage.Voter };
+  const survivor = {
+    id: 'a',
+    clusterID: '',
+    lastIndex: 10,
+    lastTerm: 3,
+    members,
+    unlisted: [member],
+  };
+  const response = {
+    kind: 'status',
+    status: { ...REPLACEMENT, ...fields, address: 'x:1' },
+  } as const;
+  const status = statusOf({ ...member, via: '', response }, survivor);
+  expect(findRecoveryBlocker(survivor, [{ member, status }])).toEqual(
     reason && expect.stringContaining(reason),
   );
 });

@@ -26,7 +26,7 @@ async function findingsAt(sim: ScriptedCluster, { address }: RunningServer) {
   };
   const survey = await sim.settle(takeSurvey(client, address));
   return diagnoseCluster({ ...survey, healthChecks: new Map() })
-    .findings.filter(({ code }) => /without-id|peer-rejected/.test(code))
+    .findings.filter(({ code }) => /without-id|peer-rejected|unlisted/.test(code))
     .map(({ code, id, advice }) => `${code} ${id}: ${advice.map(adviceText).join('; ')}`);
 }
 
@@ -53,6 +53,10 @@ it('names a holder of the ID that refuses its leader, until a transfer', async (
       expect.stringMatching(/^leader-without-id c: .*transfer sim:d a`; otherwise, reset c/),
     ]);
   }
+  // No leader has the cluster ID, so none can confirm a plain reset.
+  expect((await findingsAt(sim, d)).join()).toMatch(
+    /members remove sim:d c`.*reset --accept-data-loss 0123456789abcdef DIR`/s,
+  );
   await sim.call(d, () => d.raft.leadershipTransferToServer(a.id, a.address));
   await sim.until(() => d.raft.clusterID() === CLUSTER);
   expect(await findingsAt(sim, d)).toEqual([]);
@@ -64,7 +68,7 @@ it('does not announce a second cluster if the refusing member reaches no other',
   const c = await sim.restart(old);
   await sim.run(5000);
   expect(await findingsAt(sim, c)).toEqual([
-    expect.stringMatching(/^peer-rejected d: .*status sim:d.*if that says that c refuses d/),
+    expect.stringMatching(/^server-unlisted d: .*status sim:d`, and follow that advice/),
   ]);
 });
 

@@ -14,6 +14,7 @@ import { KNOWN_SERVERS } from '../../../raft/core/identity/known-servers.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import { readRecord } from '../../../raft/ports/stable.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
+import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { STORE_FORMATS } from '../../../store/data-files.ts';
 import { newIndexedDBStore } from '../../../store/indexeddb/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
@@ -24,6 +25,7 @@ import { MemoryFileSystem } from '../../../testing/kit/memory-file-system.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import { encodeMessage, Kind } from '../../../transport/message/message.ts';
 import { type TypedDurableFSM, type TypedFSM, typed, typedFSM } from '../../../typed.ts';
+import { voteRequestFrom } from '../../fixtures/core.ts';
 import { hideDefaultLog } from '../../fixtures/hide-log.ts';
 import { TabLocks } from '../../fixtures/indexeddb/tab.ts';
 import { temporaryDirectory } from '../../fixtures/real-world.ts';
@@ -239,6 +241,27 @@ describe('library formats', () => {
     const line = `${KNOWN_SERVERS.name}: ${formatBytes(await store.get(KNOWN_SERVERS.key))}`;
     await expectRecorded(expect, 'stable-guard', STORE_FORMATS.newLMDBStore, [line]);
     expect(await readRecord(store, KNOWN_SERVERS)).toMatchObject({ guardsMoves: true });
+  });
+
+  it('writes and reads the unlisted senders in the recorded format', async ({ expect }) => {
+    const clock = new TappedNetwork().clock;
+    const config = { ...defaultConfig(), localID: 'a', clock, logger: silentLogger };
+    const [store, snapshots] = [new TappedStore(), newInmemSnapshotStore()];
+    const [address, transport] = newInmemTransport('a:1', { clock });
+    const [, sender] = newInmemTransport('d:1', { clock });
+    sender.connect(address, transport);
+    const members = new Configuration([
+      { id: 'a', address },
+      { id: 'b', address: 'b:1' },
+    ]);
+    await bootstrapCluster(config, store, store, snapshots, transport, members);
+    const raft = await newRaft(config, newDurableFSM(), store, store, snapshots, transport);
+    await sender.requestVote('a', address, voteRequestFrom('d', { term: 2, lastLogTerm: 2 }));
+    await raft.shutdown();
+    const line = `${KNOWN_SERVERS.name}: ${formatBytes(await store.get(KNOWN_SERVERS.key))}`;
+    await expectRecorded(expect, 'stable-unlisted', STORE_FORMATS.newLMDBStore, [line]);
+    const unlisted = [{ id: 'd', address: 'd:1' }];
+    expect(await readRecord(store, KNOWN_SERVERS)).toMatchObject({ unlisted });
   });
 
   it('writes and reads the tagged values of typed snapshots in the recorded format', async ({

@@ -1,0 +1,76 @@
+import { describe, expect, it } from 'vitest';
+import { simulatedCLI } from '../../../dev/fixtures/admin/simulated-cli.ts';
+import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
+import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
+import { STATUS } from '../../admin/requests/status.ts';
+import { findRecoveryBlocker } from '../recovery-checks.ts';
+import { queryFormerMembers } from './former-members.ts';
+
+const CLUSTER = '0123456789abcdef';
+const PLAIN = { serves: 'admin' } as const;
+
+/** Lets c miss the addition of `added`, of which only d survives. Then c returns. */
+async function loseQuorum(own: string, added: readonly string[]) {
+  const sim = new ScriptedCluster();
+  const start = (id: string, clusterID: string) =>
+    startImported(sim, id, { members: 'a b c', clusterID, ...PLAIN });
+  const old = await start('c', own);
+  old.host.crash('kill');
+  const others = [await start('a', CLUSTER), await start('b', CLUSTER)];
+  await sim.until(() => others.some(({ host }) => host.isLeader));
+  const [leader = old] = others.filter(({ host }) => host.isLeader);
+  const d = await sim.start('d', PLAIN);
+  for (const name of added) {
+    const server = name === 'd' ? d : await sim.start(name, PLAIN);
+    await sim.call(leader, () => leader.raft.addVoter(server.id, server.address));
+    if (server !== d) others.push(server);
+  }
+  if (added.length === 1)
+    await sim.call(leader, () => leader.raft.removeServer(leader.id === 'a' ? 'b' : 'a'));
+  await sim.run(500);
+  for (const { host } of others) host.crash('kill');
+  const c = await sim.restart(old);
+  await sim.run(10_000);
+  const cli = simulatedCLI(sim);
+  /** Stops a server, and returns a function that checks whether it may be recovered. */
+  const stop = async (server: typeof c) => {
+    const survivor = await sim.request(server, STATUS, null);
+    server.host.crash('kill');
+    return async () =>
+      findRecoveryBlocker(survivor, await cli.run((open) => queryFormerMembers(open, survivor)));
+  };
+  return { sim, c, d, cli, stop };
+}
+
+describe.each([
+  ['refuses', '', ['d']],
+  ['votes for', CLUSTER, ['d', 'e']],
+])('a survivor that %s a newer one that it does not list', (_, own, added) => {
+  it('sends the operator to that one, which is then named', async () => {
+    const { c, d, cli } = await loseQuorum(own, added);
+    const atC = await cli.status(c.address);
+    expect(atC).toMatch(/^UNKNOWN\nserver-unlisted d: .*status sim:d`/);
+    expect(atC).not.toMatch(/recover from|has the newest log|peer-rejected/);
+    expect(await cli.status(d.address)).toMatch(/recover from d,|\bd has the newest log/);
+  });
+
+  it('cannot be recovered until that one is lost too', async () => {
+    const { c, d, stop } = await loseQuorum(own, added);
+    const blocker = await stop(c);
+    expect(await blocker()).toContain('d has a newer log');
+    d.host.crash('kill');
+    expect(await blocker()).toBeNull();
+  });
+
+  it('does not block the recovery of that one', async () => {
+    const { d, stop } = await loseQuorum(own, added);
+    expect(await (await stop(d))()).toBeNull();
+  });
+
+  it('remembers that one after a restart, and still leads to the runbook', async () => {
+    const { sim, c, d, cli } = await loseQuorum(own, added);
+    d.host.crash('kill');
+    await sim.restart(c);
+    expect(await cli.status(c.address)).toMatch(/ONLY if d is permanently lost.*quorum-loss/);
+  });
+});
