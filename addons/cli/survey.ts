@@ -1,13 +1,13 @@
 import type { DiagnosisInput, StatusResponses } from '../admin/diagnosis/status-responses.ts';
 import { HEALTH_CHECK, HEALTH_PROBE_TIMEOUT_MS } from '../admin/requests/health-check.ts';
 import type { Connection } from './connection.ts';
-import { queryServer } from './survey/query-server.ts';
+import { queryMember } from './survey/query-server.ts';
 import { collectHealthInput, type SurveyClient, takeSurvey } from './survey/take-survey.ts';
 
 function newSurveyClient(connection: Connection): SurveyClient {
   return {
     nowMs: () => connection.clock.wallTime().getTime(),
-    query: (to) => queryServer(connection, to),
+    query: (to) => queryMember(connection, to),
     healthCheck: (to, others) =>
       connection.call(to, HEALTH_CHECK, others, 2 * HEALTH_PROBE_TIMEOUT_MS),
     known: connection.routes,

@@ -1,6 +1,6 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
-import { buildClusterView, type ClusterView } from '../../admin/diagnosis/cluster-view.ts';
+import { buildClusterView, type ClusterView, idIn } from '../../admin/diagnosis/cluster-view.ts';
 import type { HealthCheck } from '../../admin/diagnosis/health-check.ts';
 import {
   type DiagnosisInput,
@@ -60,11 +60,15 @@ export async function takeSurvey(
   };
   const queried = new Map<ServerAddress, QueriedServer | null>();
   const isFirst = (member: Recipient): boolean =>
-    member.address === address || (member.id === own?.id && member.address === own.address);
+    member.id === own?.id
+      ? [address, own.address].includes(member.address)
+      : own === null && member.address === address;
   const query = async (member: Recipient): Promise<void> => {
     if (isFirst(member) || queried.has(member.address) || queried.size >= MAX_SERVERS) return;
     queried.set(member.address, null);
     const server = await client.query(member);
+    // The first server may have taken this member's address, and is already part of the survey.
+    if (member.address === address && idIn(server.response) !== member.id) return;
     queried.set(member.address, server);
     await Promise.all(membersOf(server).map(query));
   };

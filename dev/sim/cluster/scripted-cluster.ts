@@ -14,7 +14,9 @@ import { hasCode } from '../../../raft/errors.ts';
 import type { ApplyFuture } from '../../../raft/future.ts';
 import { SnapshotVersionMax } from '../../../raft/ports/snapshot.ts';
 import { KEY_CURRENT_TERM } from '../../../raft/ports/stable.ts';
+import type { ServerAddressProvider } from '../../../raft/ports/transport.ts';
 import { Raft } from '../../../raft/raft.ts';
+import { recoverCluster } from '../../../raft/recover-cluster.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { Timeout } from '../../../raft/timeout.ts';
 import { openPort } from '../../../testing/sim/network/sim-stream-layer.ts';
@@ -52,6 +54,11 @@ export interface ServerOptions {
     | undefined;
   /** What an empty server passes to `bootstrapCluster`. */
   readonly bootstraps?: Configuration | undefined;
+  /** What it passes to `recoverCluster` before it starts. */
+  readonly recovers?: Configuration | undefined;
+  readonly provider?: ServerAddressProvider | undefined;
+  /** How long its port is open before its node starts, as while it loads a snapshot. Default: 0. */
+  readonly startDelayMs?: number;
 }
 
 /** One process of a Raft node that calls `serveCluster`. */
@@ -97,6 +104,7 @@ export class RunningServer implements RunningProgram {
           return port.close();
         },
       },
+      ...(options.provider && { serverAddressProvider: options.provider }),
       maxPool: 3,
       timeout: profile.rpcTimeoutMs,
       clock: process,
@@ -125,7 +133,13 @@ export class RunningServer implements RunningProgram {
       snaps: legacySnapshotStore(snaps),
       trans: goTransport(trans),
     };
-    const server = new RunningServer(host, process, await Raft.start({ ...parts, ...asGo }), fsm);
+    const used = { ...parts, ...asGo };
+    if (options.recovers !== undefined) {
+      const { stable, snaps, trans } = used;
+      await recoverCluster(config, new ListFSM(), store, stable, snaps, trans, options.recovers);
+    }
+    if (options.startDelayMs) await process.sleep(options.startDelayMs);
+    const server = new RunningServer(host, process, await Raft.start(used), fsm);
     if (serves === 'admin') serveAdmin(server.raft);
     if (serves === 'cluster') server.serveCluster();
     if (options.bootstraps !== undefined) {
