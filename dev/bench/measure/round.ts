@@ -2,7 +2,7 @@ import type { RoundDuration } from '../plan/plan.ts';
 
 /** The result of one round. */
 export interface Sample {
-  /** Operations per second for load rows, leader RSS in MB for the idle row, otherwise ms. */
+  /** Operations per second for load rows, otherwise ms. */
   readonly value: number;
   readonly p50Ms?: number;
   readonly p99Ms?: number;
