@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { logOf } from '../../../dev/fixtures/runtime.ts';
+import { copyEntryData } from '../../../internal/slab.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { newInmemStore } from '../../../store/inmem-store.ts';
 import type { Log } from '../../ports/log.ts';
@@ -54,4 +56,34 @@ it('reads plain entries, which outlive the release', async () => {
   entries.append(pooled(3, 3), 2, 3, 2);
   expect(released(logs)).toEqual([1, 2]);
   expect(read.map((log) => ({ ...log }).data)).toEqual([Uint8Array.of(1), Uint8Array.of(2)]);
+});
+
+const pooledEntry = (index: number, data: Uint8Array): Log =>
+  new PooledLog(data, 0, data.length).complete(index, 1, null, ZERO_TIME);
+const plainEntry = (index: number, data: Uint8Array): Log => ({
+  ...logOf(index, 1),
+  data: copyEntryData(data),
+});
+
+it.each([
+  ['pooled', pooledEntry],
+  ['plain', plainEntry],
+])('counts the 64 KiB that a %s entry keeps if another node fills the rest', (_, newEntry) => {
+  const [small, large] = [new Uint8Array(1100), new Uint8Array(8192)];
+  const entries = new Entries(newInmemStore());
+  /** Appends 600 entries that a slow follower needs, and counts those that stay in memory. */
+  const countCached = (first: number, othersBetween: number): number => {
+    const indexes = Array.from({ length: 600 }, (_, at) => first + at);
+    for (const index of indexes) {
+      entries.append([newEntry(index, small)], index, 1, index);
+      for (let other = 0; other < othersBetween; other += 1) newEntry(0, large);
+    }
+    return indexes.filter((index) => entries.isInMemory(index)).length;
+  };
+  expect(countCached(1, 8)).toBe(512);
+  entries.truncateFrom(90);
+  expect(countCached(90, 0)).toBe(600);
+  expect(countCached(690, 8)).toBe(512);
+  entries.clear();
+  expect(countCached(1, 0)).toBe(600);
 });
