@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { SlowNetwork } from '../../../dev/fixtures/transport/slow-network.ts';
 import { defaultConfig, newRaft } from '../../../index.ts';
@@ -224,6 +224,29 @@ describe('a leader', () => {
     writeSteadily();
     await time.pass(15_000);
     await untilCaughtUp(await start('c', c.store), 6000);
+  });
+
+  it('keeps no entries in memory for a follower that is down', async () => {
+    const { time, a, c, start, write, untilCaughtUp } = await startCluster();
+    await c.stop();
+    await time.pass(1000);
+    for (let count = 0; count < 5; count += 1) await time.result(write(1));
+    const read = vi.spyOn(a.store, 'getLogRange');
+    await untilCaughtUp(await start('c', c.store), 2000);
+    expect(read).toHaveBeenCalled();
+  });
+
+  it("lets a follower's link set its pace while a client writes now and then", async () => {
+    const { time, network, a, c, start, write, untilCaughtUp } = await startCluster();
+    await c.stop();
+    for (let batch = 0; batch < 5; batch += 1) await time.result(write(1000, 16_000));
+    const writeSteadily = (): void => {
+      void write(1);
+      if (a.isLeader()) a.clock.setTimer(20, writeSteadily);
+    };
+    writeSteadily();
+    network.downlinks.set('c', 200);
+    await untilCaughtUp(await start('c', c.store), 8000);
   });
 });
 
