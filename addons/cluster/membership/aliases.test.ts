@@ -1,9 +1,12 @@
 import { assert, describe, expect, it } from 'vitest';
+import { simulatedCLI } from '../../../dev/fixtures/admin/simulated-cli.ts';
 import { recordingLogger } from '../../../dev/fixtures/core.ts';
 import { aliasOf } from '../../../dev/sim/cluster/aliases.ts';
 import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
 import { ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
+import { collectHealth } from '../../cli/survey.ts';
 
 describe.each([
   ['with an ID', '0123456789abcdef', 'nothing'],
@@ -105,5 +108,66 @@ describe('founders that list each other by name, and themselves by address', () 
     for (const { raft } of all) {
       expect(raft.status().members.map(({ address }) => address)).toEqual(seeds);
     }
+  });
+});
+
+describe('servers that are listed by name, and advertise addresses', () => {
+  const NAMES = [...'abc'].map((id) => ({ id, address: aliasOf(`sim:${id}`) }));
+  const SEEDS = NAMES.map(({ address }) => address);
+
+  /** Lets a bootstrap alone, and all that call `serveCluster` join. */
+  async function bootstrap(serves: 'cluster' | 'go') {
+    const sim = new ScriptedCluster();
+    const { log: logger, lines } = recordingLogger();
+    const a = await sim.start('a', { serves, logger });
+    const all = [a, await sim.start('b', { logger }), await sim.start('c', { logger })];
+    await sim.call(a, () => a.raft.bootstrapCluster({ servers: NAMES }));
+    const join = async (one: typeof a) =>
+      one.isServing && (await sim.begin(one, () => one.cluster.join(SEEDS).error()));
+    if (serves === 'go') await sim.until(() => all.every(({ raft }) => raft.lastIndex() > 1));
+    for (const one of all) await join(one);
+    await sim.run(1000);
+    const advertiseNames = async (ids: string) => {
+      for (const one of all.filter(({ id }) => ids.includes(id))) {
+        await join(await sim.restart(one, one.address, { advertise: aliasOf(one.address) }));
+      }
+      await sim.run(15_000);
+    };
+    const warnings = () => lines.filter((line) => line.includes('as its advertised address'));
+    return { status: () => simulatedCLI(sim).status('sim:b'), sim, warnings, advertiseNames };
+  }
+
+  it('are told the remedy at once under a Go leader, and tolerate no failure until then', async () => {
+    const { status, warnings, advertiseNames, sim } = await bootstrap('go');
+    expect(warnings()).toHaveLength(2);
+    await sim.run(2000);
+    expect(await status()).toMatch(/^AT RISK\naddress-differs b: .*\naddress-differs c: [^\n]*$/);
+    const input = await simulatedCLI(sim).run((open) => collectHealth(open, 'sim:b'));
+    expect(diagnoseCluster(input).failureTolerance).toBe(0);
+    await advertiseNames('bc');
+    expect([await status(), warnings().length]).toEqual(['HEALTHY', 2]);
+  });
+
+  it('are told the remedy at once if their cluster cannot form', async () => {
+    const { sim, warnings, advertiseNames, status } = await bootstrap('cluster');
+    expect(warnings()).toHaveLength(1);
+    expect(await simulatedCLI(sim).status('sim:a')).toContain(
+      `restart a with ${aliasOf('sim:a')} as its advertised address`,
+    );
+    await advertiseNames('a');
+    expect(await status()).toBe('HEALTHY');
+  });
+
+  it('does not tell a server that has moved to advertise its old address', async () => {
+    const sim = new ScriptedCluster();
+    const { log: logger, lines } = recordingLogger();
+    const { a, b, c } = await sim.three();
+    for (const { host } of [a, b]) host.crash('kill');
+    const moved = await sim.restart(c, 'sim:new', { logger });
+    await sim.begin(moved, () => moved.cluster.join([a.address]).error());
+    await sim.run(5000);
+    const said = [await simulatedCLI(sim).status('sim:new'), ...lines].join();
+    expect(said).toContain('voters-moved');
+    expect(said).not.toContain('as its advertised address');
   });
 });

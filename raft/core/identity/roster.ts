@@ -18,7 +18,13 @@ import type { NodeState } from '../node-state.ts';
 import { majorityOf } from '../quorum.ts';
 import type { Roll, Roster } from '../replication/peer-addresses.ts';
 import { introduce } from './introductions.ts';
-import { formerAddress, isSamePlace, listedAddresses, movedVoters } from './moves.ts';
+import {
+  formerAddress,
+  isSamePlace,
+  listedAddresses,
+  listedElsewhere,
+  movedVoters,
+} from './moves.ts';
 
 /** Longer than the wait for the next candidacy. An operator's word must not outlast its command. */
 const OFFER_TIMEOUTS = 2;
@@ -129,6 +135,5 @@ export function takeRoster(node: NodeState, nowMs: number): void {
 
 /** True if this server must not campaign, because its listed peers may belong to its original. */
 export function waitsToBeMoved(node: NodeState, nowMs: number): boolean {
-  const hasPeers = node.configurations.latest.servers.some(({ id }) => id !== node.self.id);
-  return formerAddress(node) !== null && hasPeers && offeredRoster(node, nowMs) === null;
+  return listedElsewhere(node) !== null && offeredRoster(node, nowMs) === null;
 }
