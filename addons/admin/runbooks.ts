@@ -22,6 +22,7 @@ export const RUNBOOKS = Object.freeze({
   quorumLoss: 'docs/operations/disaster-recovery.md#recovering-from-quorum-loss',
   reset: 'docs/operations/disaster-recovery.md#reset-a-server',
   resetRefused: 'docs/operations/disaster-recovery.md#if-the-reset-is-refused',
+  separateDisks: 'docs/operations/deployment.md#snapshots-on-another-disk',
   serverMismatch: 'docs/operations/troubleshooting.md#server-id-mismatch',
   snapshotWorker: 'docs/operations/troubleshooting.md#the-snapshot-worker-has-failed',
   stalledDisk: 'docs/operations/troubleshooting.md#a-disk-is-stalled',

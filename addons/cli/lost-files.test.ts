@@ -1,4 +1,4 @@
-import { readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
@@ -78,6 +78,8 @@ it('detects a missing snapshot after the entire log was compacted', async () => 
   const store = await newWALStore({ path: join(directory, 'raft') });
   await writeRecord(store, NEEDED_SNAPSHOT, { index: 7, term: 2 });
   await store.close();
+  await expect(verify(directory)).rejects.toThrow('If they are lost, create that directory');
+  await mkdir(join(directory, 'snapshots'));
   const { lines } = await verify(directory);
   expect(lines.join('\n')).toMatch(/^bad: .*expected a snapshot up to entry 7 of term 2/m);
   expect(lines.join('\n')).not.toContain('data.mdb');

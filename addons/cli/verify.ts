@@ -6,6 +6,7 @@ import {
   assertNotGoDirectory,
   type DataPaths,
   findDataPaths,
+  LINK_SNAPSHOTS,
   mtimeFingerprint,
   multipleNodesError,
   NotADataDirectory,
@@ -250,12 +251,13 @@ export async function verify(directory: string): Promise<VerifyResult> {
   if (log?.isInUse === true || (await mtimeFingerprint(places)) !== before) {
     throw new NotADataDirectory(`a node is writing to ${directory}: stop it first`);
   }
-  const first = log?.runs[0]?.first ?? 0;
+  const first = log?.runs[0]?.first ?? (log?.neededSnapshot.index ?? 0) + 1;
   if (places.snapshots === null && findings.length === 0 && first > 1) {
     throw new NotADataDirectory(
       `the log in ${log?.entriesPath} starts at ${first}, so earlier entries are in a snapshot, but there is ` +
         `no directory "snapshots" in ${directory} or beside it: pass the directory that ` +
-        'contains both',
+        `contains both. If the snapshots are elsewhere, ${LINK_SNAPSHOTS}. If they are lost, ` +
+        'create that directory',
     );
   }
   for (const bad of snapshots.bad) {

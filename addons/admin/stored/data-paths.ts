@@ -10,11 +10,11 @@ import {
   LOG_DIRECTORY,
   WATERMARK_FILE,
 } from '../../../store/internal.ts';
+import { RUNBOOKS } from '../runbooks.ts';
+import { describeBrokenLink } from './links.ts';
 
 /** The directory in which a file snapshot store keeps its snapshots, here and in Go. */
 export const SNAPSHOTS = 'snapshots';
-/** Where `quorate reset` moves old files: each reset has a directory in it. */
-export const ASIDE = 'aside';
 /** Found at the root of a mounted file system, and readable only by root. */
 export const LOST_AND_FOUND = 'lost+found';
 
@@ -25,6 +25,18 @@ export class NotADataDirectory extends Error {}
 export function multipleNodesError(directory: string, found: readonly string[]): NotADataDirectory {
   const text = `expected the data directory of one node, got ${directory} with ${found.join(', ')}`;
   return new NotADataDirectory(text);
+}
+
+/** The remedy for a node whose snapshots are not in its data directory. */
+export const LINK_SNAPSHOTS = `make "${SNAPSHOTS}" in the data directory a symbolic link to them (${RUNBOOKS.separateDisks})`;
+
+/** Throws if the snapshots of the node in `directory` are on a disk that is not mounted. */
+export async function assertSnapshotsReachable(directory: string): Promise<void> {
+  const broken = await describeBrokenLink(join(directory, SNAPSHOTS));
+  if (broken === null) return;
+  throw new NotADataDirectory(
+    `${broken}: mount that disk. If the disk was replaced, create that directory`,
+  );
 }
 
 /** The locations of a node's data. */
@@ -116,6 +128,11 @@ export async function findDataPaths(directory: string): Promise<DataPaths> {
   if (isStore && snapshots.length === 0) {
     const beside = join(dirname(path), SNAPSHOTS);
     if (await existsAs(beside, 'directory')) snapshots = [beside];
+  }
+  if (snapshots.length === 0) {
+    for (const one of isStore ? [path, dirname(path)] : [path]) {
+      await assertSnapshotsReachable(one).catch((error: unknown) => unreadable.push(error));
+    }
   }
   if (stores.length > 2) throw multipleNodesError(directory, stores);
   if (snapshots.length > 1) throw multipleNodesError(directory, snapshots);

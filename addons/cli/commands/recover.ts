@@ -1,6 +1,8 @@
 import { asError, hasCode } from '../../../raft/internal.ts';
+import { findDataPaths } from '../../admin/stored/data-paths.ts';
 import { withConnectionFlags } from '../connection.ts';
 import { recover } from '../recover.ts';
+import { assertSeparateCopy } from '../separate-copy.ts';
 import { refusal } from '../terminal/exit.ts';
 import { warnIfRootOwned } from './owner.ts';
 import { addSubcommand, type Program } from './subcommand.ts';
@@ -15,6 +17,7 @@ export function addRecover({ command, terminal }: Program): void {
     .option('--cancel', 'cancel a pending recovery before the next start')
     .option('--dry-run', 'run the checks without prompting or changing anything')
     .action(async (directory, flags) => {
+      if (flags.copy) await assertSeparateCopy(directory, await findDataPaths(directory));
       const wasPending = await recover(directory, flags, terminal).catch((error: unknown) => {
         if (!hasCode(error, 'ERR_STORE_LOCKED')) throw error;
         const tooLate =

@@ -61,6 +61,13 @@ it.each([
   expect(await convert()).toEqual([SNAPSHOT]);
 });
 
+it('imports snapshots that are behind a link', async (test) => {
+  needs(test, 'symbolic links');
+  const { from, convert } = await layOut('raft.db', '../other-disk');
+  await symlink(join(from, '../other-disk'), join(from, 'snapshots'));
+  expect(await convert()).toEqual([SNAPSHOT]);
+});
+
 it('imports on Windows and under Yarn', async (test) => {
   needs(test, '/proc');
   const { convert } = await layOut();

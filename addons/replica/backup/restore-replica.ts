@@ -1,10 +1,12 @@
 import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { invalidConfig } from '../../../internal/checks.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { systemRandom } from '../../../internal/random.ts';
 import { assertNonEmptyString, fieldsOf, integerInRange } from '../../../internal/validators.ts';
 import { nullIfMissing } from '../../../store/internal.ts';
 import { checkBackup, readArchiveFile } from '../../admin/archive/archive-file.ts';
+import { LOST_AND_FOUND, SNAPSHOTS } from '../../admin/stored/data-paths.ts';
 import { readStore } from '../arguments/replica-options.ts';
 import { openDirectory } from '../open-directory.ts';
 import type { ReplicaStore } from '../options.ts';
@@ -40,6 +42,21 @@ const readRestoreOptions = fieldsOf<RestoreOptions>(
   ['backup'],
 );
 
+async function namesIn(directory: string): Promise<string[]> {
+  const names = (await readdir(directory).catch(nullIfMissing)) ?? [];
+  return names.filter((name) => name !== LOST_AND_FOUND);
+}
+
+/** Finds a file that shows that `data` is neither empty nor a replica's directory. */
+async function findOtherFile(data: string): Promise<string | undefined> {
+  const names = await namesIn(data);
+  // In an existing replica directory, only the store must be empty: a reset leaves other files.
+  if (names.includes('raft')) return undefined;
+  // A new directory may already have its link to the snapshots' disk.
+  const hasSnapshots = (await namesIn(join(data, SNAPSHOTS))).length > 0;
+  return names.find((name) => name !== SNAPSHOTS || hasSnapshots);
+}
+
 /**
  * Writes a backup to one replica's empty directory or store, like `quorate restore`. On its next
  * start, that replica bootstraps a new cluster from the backup. Start the other replicas with empty
@@ -61,9 +78,7 @@ export async function restoreReplica(options: RestoreOptions): Promise<void> {
   if (target === undefined || (store !== undefined && data !== undefined)) {
     throw invalidConfig('exactly one of data and store is required');
   }
-  const names = (data && (await readdir(data).catch(nullIfMissing))) || [];
-  // In an existing replica directory, only the store must be empty: a reset leaves other files.
-  const other = names.includes('raft') ? undefined : names.find((name) => name !== 'lost+found');
+  const other = data === undefined ? undefined : await findOtherFile(data);
   if (other !== undefined) throw notEmptyError(`${data} with ${other}`);
   await readArchiveFile(backup, ({ state }) => checkBackup({ state: backupState(state) }));
   if (typeof target !== 'string') return await write(target);
