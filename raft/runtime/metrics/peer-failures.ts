@@ -17,11 +17,14 @@ const isRootCause = (error: Error | undefined): boolean =>
 
 /**
  * Keeps each follower's first error since its last success, because later errors tend to hide the
- * root cause.
+ * root cause. An error that the follower itself sends after a failed dial starts afresh: it is back.
  */
 export class PeerFailures {
   /** Each peer's errors, in order of arrival. */
   readonly #errors = new WeakMap<Progress, Map<Traffic, Error>>();
+
+  /** The peers that could not be dialed, and have sent no error since. */
+  readonly #gone = new WeakSet<Progress>();
 
   /** Records the result of a request. Ignores other kinds of input. */
   record(input: PeerInput): void {
@@ -46,6 +49,8 @@ export class PeerFailures {
   }
 
   #update(peer: Progress, traffic: Traffic, error: Error | undefined): void {
+    if (hasCode(error, 'ERR_DIAL')) this.#gone.add(peer);
+    else if (hasCode(error, 'ERR_REMOTE') && this.#gone.delete(peer)) this.#errors.delete(peer);
     const errors = this.#errors.get(peer);
     if (error === undefined) errors?.delete(traffic);
     else if (error !== ErrPipelineShutdown && !isRootCause(errors?.get(traffic))) {
