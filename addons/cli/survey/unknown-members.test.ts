@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest';
+import { simulatedCLI } from '../../../dev/fixtures/admin/simulated-cli.ts';
 import { adminCall } from '../../../dev/sim/cluster/admin-call.ts';
+import { aliasOf } from '../../../dev/sim/cluster/aliases.ts';
 import { startImported } from '../../../dev/sim/cluster/imported-server.ts';
 import { type RunningServer, ScriptedCluster } from '../../../dev/sim/cluster/scripted-cluster.ts';
+import { Configuration } from '../../../index.ts';
 import { adviceText } from '../../admin/diagnosis/advice.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
 import { STATUS } from '../../admin/requests/status.ts';
@@ -125,4 +128,77 @@ it("warns before it advises a reset of another cluster's server", async () => {
       /^member-without-id c: .*if it belongs to another cluster, keep its data/,
     ),
   ]);
+});
+
+it('advises a transfer if a late founder spells the members differently', async () => {
+  const sim = new ScriptedCluster();
+  const found = async (id: string, spell = (address: string) => address) => {
+    const server = await sim.start(id, PLAIN);
+    const servers = [...'abc'].map((one) => ({ id: one, address: spell(`sim:${one}`) }));
+    await sim.call(server, () => server.raft.bootstrapCluster({ servers }));
+    return server;
+  };
+  const old = await found('c', aliasOf);
+  old.host.crash('kill');
+  const [a, b, d] = [await found('a'), await found('b'), await sim.start('d', PLAIN)];
+  await sim.until(() => a.host.isLeader || b.host.isLeader);
+  const leader = a.host.isLeader ? a : b;
+  await sim.call(leader, () => leader.raft.addVoter(d.id, d.address));
+  await sim.call(leader, () => leader.raft.leadershipTransferToServer(d.id, d.address));
+  const c = await sim.restart(old);
+  await sim.run(10_000);
+  const cli = simulatedCLI(sim);
+  for (const { address } of [c, d]) {
+    expect(await cli.status(address)).toMatch(/\nmember-without-id c: .*transfer sim:d a`/);
+  }
+  await sim.call(d, () => d.raft.leadershipTransferToServer(a.id, a.address));
+  await sim.run(2000);
+  expect(await cli.status(c.address)).toBe('HEALTHY');
+});
+
+it('sends the holder of the ID back if both voters have moved, which heals the cluster', async () => {
+  const sim = new ScriptedCluster();
+  const start = async (id: string, clusterID: string, listed: string) => {
+    const members = new Configuration([
+      { id: 'a', address: 'sim:a' },
+      { id: 'b', address: listed },
+    ]);
+    return sim.start(`new-${id}`, { id, imports: { members, clusterID } });
+  };
+  const join = (one: RunningServer) =>
+    sim.begin(one, () => one.cluster.join(['sim:new-a', 'sim:new-b', 'sim:b']).error());
+  // Only b has stored its own move.
+  const [a, b] = [await start('a', '', 'sim:b'), await start('b', CLUSTER, 'sim:new-b')];
+  for (const one of [a, b]) await join(one);
+  await sim.run(10_000);
+  const cli = simulatedCLI(sim);
+  expect(await cli.status(a.address)).toMatch(/\nserver-unlisted b: .*status sim:new-b`/);
+  expect(await cli.status(b.address)).toMatch(/\nmember-without-id a: .*restart b at sim:b,/);
+  await join(await sim.restart(b, 'sim:b'));
+  await sim.run(20_000);
+  expect(await cli.status(a.address)).toMatch(/^AT RISK\ntoo-few-voters[^\n]*$/);
+  expect(a.raft.clusterID()).toBe(CLUSTER);
+});
+
+it('stops reporting a rejected sender as soon as the refusal is repaired', async () => {
+  const sim = new ScriptedCluster();
+  const old = await startImported(sim, 'a', { members: 'a b', ...PLAIN });
+  old.host.crash('kill');
+  const b = await startImported(sim, 'b', { members: 'a b', clusterID: CLUSTER, ...PLAIN });
+  const moved = await sim.restart(b, 'sim:new');
+  const a = await sim.restart(old);
+  await sim.until(() => a.raft.status().rejectedPeers.length > 0);
+  await sim.restart(moved, b.address);
+  await sim.until(() => a.raft.clusterID() === CLUSTER);
+  expect(await findingsAt(sim, a)).toEqual([]);
+});
+
+it("shows a member's refusal, and not the error from when it was down", async () => {
+  const { sim, a, c, d } = await missAdditions(CLUSTER, '');
+  a.host.crash('kill');
+  await sim.run(5000);
+  await sim.restart(c);
+  await sim.run(15_000);
+  const { failure } = d.raft.status().followers.find(({ id }) => id === 'c') ?? {};
+  expect(failure?.detail).toContain('does not know "d"');
 });

@@ -9,6 +9,8 @@ import {
   step,
   voters,
 } from '../../../dev/fixtures/core.ts';
+import { encodeConfiguration } from '../../../index.ts';
+import { LogType } from '../../ports/log.ts';
 import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import type { NodeState } from '../node-state.ts';
 import { compareEntries, entriesToCompare } from './log-comparison.ts';
@@ -87,6 +89,17 @@ describe('comparing resent entries', () => {
     const from = (id: string) => appendRequestFrom(id, { term: 1, entries: entries(1, 1, 1) });
     expect(entriesToCompare(member(), from('b'))).toEqual({ first: 2, last: 2 });
     expect(entriesToCompare(member(), from('x'))).toEqual({ first: 1, last: 2 });
+  });
+
+  it.each([
+    ['another order', encodeConfiguration(voters('b', 'a')), false],
+    ['other members', encodeConfiguration(voters('a', 'c')), true],
+    ['malformed members', Uint8Array.of(0xc1), true],
+  ])("judges an unlisted leader's first entry with %s", (_, data, isForeign) => {
+    const first = { ...entry(1, 1), type: LogType.LogConfiguration };
+    const sent = appendRequestFrom('x', { term: 1, entries: [{ ...first, data }] });
+    const own = { ...first, data: encodeConfiguration(voters('a', 'b')) };
+    expect(compareEntries(member(), sent, [own], 0) !== null).toBe(isForeign);
   });
 
   it('compares nothing if a listed member has the cluster ID, or no entries overlap', () => {

@@ -4,6 +4,7 @@ import { inConfiguration, serverOf } from '../../configuration.ts';
 import { NEW_ID_HINT } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { AppendEntriesRequest } from '../../ports/messages.ts';
+import { configurationOf } from '../membership/configuration-entries.ts';
 import type { NodeState } from '../node-state.ts';
 import { isSamePlace } from './moves.ts';
 import { isFromThisCluster, senderOf } from './sender-identity.ts';
@@ -87,6 +88,7 @@ export function compareEntries(
   for (const own of ours) {
     const sent = request.entries?.[own.index - firstIndex];
     if (sent === undefined || sent.term !== own.term || isSameEntry(sent, own)) continue;
+    if (own.index === 1 && hasSameMembers(node, sent, own)) continue;
     const { self } = node;
     const { id, address } = senderOf(self, request);
     const error = new RaftError(
@@ -102,6 +104,21 @@ export function compareEntries(
     return error;
   }
   return null;
+}
+
+/** Founders may order the members differently. The same members prove as much as the same bytes. */
+function hasSameMembers(node: NodeState, one: Log, other: Log): boolean {
+  const membersIn = (entry: Log) =>
+    configurationOf(node, entry)
+      ?.servers.map(({ id, address, suffrage }) => JSON.stringify([id, address, suffrage]))
+      .sort()
+      .join();
+  try {
+    const members = membersIn(one);
+    return members !== undefined && members === membersIn(other);
+  } catch {
+    return false; // the request has not been validated yet
+  }
 }
 
 /**
