@@ -1,6 +1,5 @@
 import type { ServerAddress } from '../../index.ts';
-import { clusterIDInProbe } from '../../raft/internal.ts';
-import type { RaftProbeResult } from '../admin/diagnosis/status-responses.ts';
+import { mayBeGo, type RaftProbeResult } from '../admin/diagnosis/status-responses.ts';
 
 const FIRST_PAUSE_MS = 1000;
 const MAX_PAUSE_MS = 600_000;
@@ -11,11 +10,6 @@ interface Verdict {
   readonly probe: RaftProbeResult;
   readonly pauseMs: number;
   readonly untilMs: number;
-}
-
-/** Only quorate sends these fields. */
-export function mayBeGo(probe: RaftProbeResult): boolean {
-  return clusterIDInProbe(probe) === null && probe.isNew === undefined;
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
-import { compareClusters } from '../../../raft/internal.ts';
+import { clusterIDInProbe, compareClusters } from '../../../raft/internal.ts';
 import type { AdminStatus } from '../admin-status.ts';
 import type { HealthCheck } from './health-check.ts';
 
@@ -11,6 +11,11 @@ export type RaftProbeResult = Pick<AdminStatus, 'id' | 'term' | 'lastIndex'> & {
   readonly needsClusterID?: boolean | undefined;
 };
 
+/** Only quorate sends these fields. */
+export function mayBeGo(probe: RaftProbeResult): boolean {
+  return clusterIDInProbe(probe) === null && probe.isNew === undefined;
+}
+
 /** The outcome of a status request. */
 export type StatusResponse =
   | { readonly kind: 'status'; readonly status: AdminStatus }
@@ -19,7 +24,13 @@ export type StatusResponse =
   /** No response. Only a closed port (`ECONNREFUSED`) is evidence that the server is stopped. */
   | { readonly kind: 'unreachable'; readonly error: string; readonly isPortClosed: boolean }
   /** Something is listening, but it rejected the connection or its certificate was rejected. */
-  | { readonly kind: 'rejected'; readonly error: string; readonly isTLS: boolean };
+  | {
+      readonly kind: 'rejected';
+      readonly error: string;
+      readonly isTLS: boolean;
+      /** It took a Raft probe without answering, as a transport does until its node has started. */
+      readonly mayBeStarting?: boolean;
+    };
 
 /** A queried server and its response. */
 export interface QueriedServer {
@@ -54,6 +65,11 @@ export interface DiagnosisInput extends StatusResponses {
 export function isNewIn(response: StatusResponse): boolean {
   if (response.kind === 'status') return response.status.isNew;
   return response.kind === 'raft' && response.isNew === true;
+}
+
+/** True if the port is open, but no node seems to serve it yet. */
+export function mayBeStarting(response: StatusResponse): boolean {
+  return response.kind === 'rejected' && response.mayBeStarting === true;
 }
 
 /** True if a server is known to belong to another cluster. */

@@ -4,6 +4,7 @@ import {
   clusterFixture,
   LAST,
   type StatusOverrides,
+  withFollowers,
 } from '../../../dev/documentation/status-fixtures.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
 import { offersFor } from './offers.ts';
@@ -26,6 +27,12 @@ describe('offersFor', () => {
     ['stalled', { diskStall: { operation: 'append', durationMs: 20_000 } }],
   ])('does not offer leadership to a server whose disk is %s', (_, c) => {
     expect(offers({ c })).toEqual(['snapshot', 'transfer snapshot', 'snapshot']);
+  });
+
+  it('does not offer to remove a server that may be starting', () => {
+    const c = { kind: 'rejected', error: '', isTLS: false, mayBeStarting: true } as const;
+    const a = withFollowers({ failure: { code: 'ERR_DIAL', summary: '', detail: '', entry: '' } });
+    expect(offers({ a, c })).toEqual(['snapshot', 'transfer snapshot', '']);
   });
 
   it('does not offer a snapshot on a Go server', () => {

@@ -8,6 +8,6 @@ export function offersFor(row: ServerRow, { leader, servers }: Diagnosis): Chang
   // A full or stalled voter still counts as working, but its role names the fault.
   if (canAskLeader && row.isWorking && row.role === 'follower') kinds.push('transfer');
   if (row.isWorking && !row.isRaftOnly) kinds.push('snapshot');
-  if (canAskLeader && !row.isWorking) kinds.push('remove');
+  if (canAskLeader && !row.isWorking && row.role !== 'STARTING') kinds.push('remove');
   return kinds;
 }
