@@ -1,12 +1,15 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
+import { needs } from '../../dev/fixtures/needs.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { DATA_FILE } from '../data-files.ts';
+import { DATA_FILE, type Opener } from '../data-files.ts';
 import { newWALStore } from '../wal/index.ts';
 import { WATERMARK_FILE } from '../watermark.ts';
 import { newLMDBStore } from './index.ts';
+import { LMDBEnvironment } from './lmdb-environment.ts';
+import { replaceByCopy } from './shrink/compact-copy.ts';
 
 const KEY = utf8('CurrentTerm');
 /** Offsets in a meta page, and in the header of any page. */
@@ -14,14 +17,21 @@ const META = { pageBytes: 48, mainRoot: 136, lastPage: 144, transaction: 152, en
 const PAGE_TRANSACTION = 8;
 const CORRUPT = { code: 'ERR_STORE_CORRUPT' };
 
+async function shrink(path: string, opener: Opener): Promise<void> {
+  const environment = await LMDBEnvironment.open(path, opener);
+  await replaceByCopy(environment, (perform) => perform(), GENEROUS_MS);
+  await environment.close();
+}
+
 describe.each([newLMDBStore, newWALStore])('%o', (openStore) => {
   /** Stores the terms 1 to 3, and returns the files from before and after the last commit. */
-  async function setUp() {
+  async function setUp({ isShrunk = false } = {}) {
     const path = await temporaryDirectory(onTestFinished);
     const [dataPath, markPath] = [join(path, DATA_FILE), join(path, WATERMARK_FILE)];
     const store = await openStore({ path });
     for (const term of [1, 2]) await store.setUint64(KEY, term);
     await store.close();
+    if (isShrunk) await shrink(path, openStore === newLMDBStore ? 'newLMDBStore' : 'newWALStore');
     const oldMark = await readFile(markPath);
     const reopened = await openStore({ path });
     const before = await readFile(dataPath);
@@ -56,6 +66,13 @@ describe.each([newLMDBStore, newWALStore])('%o', (openStore) => {
     expect(store.getUint64(KEY)).toBe(2);
     await store.setUint64(KEY, 4);
     expect(store.getUint64(KEY)).toBe(4);
+  });
+
+  it('opens after an undone first commit to a compact copy', async (context) => {
+    needs(context, 'Unix');
+    const { undo, open } = await setUp({ isShrunk: true });
+    undo();
+    expect((await open({ isAcknowledged: false })).getUint64(KEY)).toBe(2);
   });
 
   it('refuses the same bytes if that commit was acknowledged', async () => {

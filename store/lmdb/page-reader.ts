@@ -28,6 +28,8 @@ import {
 
 /** The number of pages to read before yielding to the event loop. They take about 1 ms. */
 const READS_PER_TURN = 256;
+/** Fewer are read if they take this long, as after a reboot or in a new copy, which is not cached. */
+const MAX_TURN_MS = 10;
 
 /** Called for each unreadable page or value, which is skipped unless the handler throws. */
 export type CorruptionHandler = (error: unknown) => void;
@@ -63,6 +65,7 @@ export class PageReader {
   readonly sizeBytes: number;
   readonly #file: FileHandle;
   #reads = 0;
+  #readMs = 0;
 
   private constructor(path: string, file: FileHandle, meta: PageReader['meta'], sizeBytes: number) {
     this.path = path;
@@ -91,6 +94,17 @@ export class PageReader {
     return (await readMeta(this.#file)).transaction !== this.meta.transaction;
   }
 
+  /** True if the caller should await {@link nextTurn}, because reads block the event loop. */
+  get isTurnOver(): boolean {
+    return this.#reads >= READS_PER_TURN || this.#readMs >= MAX_TURN_MS;
+  }
+
+  nextTurn(): Promise<void> {
+    this.#reads = 0;
+    this.#readMs = 0;
+    return turn();
+  }
+
   /** Yields the root database's records, excluding named databases. */
   root(onCorruption: CorruptionHandler): AsyncGenerator<KeyedRecord, void> {
     return this.#records(this.meta.main, onCorruption);
@@ -114,10 +128,7 @@ export class PageReader {
     const visits: Visit[] = [];
     if (tree.root !== null) visits.push({ number: tree.root, depth: 1, lowerBound: null });
     for (let next = visits.pop(); next !== undefined; next = visits.pop()) {
-      if (this.#reads >= READS_PER_TURN) {
-        this.#reads = 0;
-        await turn();
-      }
+      if (this.isTurnOver) await this.nextTurn();
       const { number, depth, lowerBound } = next;
       try {
         const isLeaf = depth === tree.depth;
@@ -176,8 +187,10 @@ export class PageReader {
   read(number: number, sizeBytes: number): Uint8Array {
     this.checkBounds(number, 1);
     const bytes = new Uint8Array(sizeBytes);
-    this.#reads += 1;
+    const startMs = performance.now();
     readSync(this.#file.fd, bytes, 0, sizeBytes, number * this.meta.pageBytes);
+    this.#reads += 1;
+    this.#readMs += performance.now() - startMs;
     return bytes;
   }
 

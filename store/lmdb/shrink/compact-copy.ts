@@ -1,4 +1,4 @@
-import { chmod, chown, stat } from 'node:fs/promises';
+import { chmod, chown, open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   nodeFileSystem,
@@ -9,6 +9,8 @@ import {
   writeBulkFile,
 } from '../../../internal/files/node-file-system.ts';
 import { runDiskOperation } from '../../../internal/thread-pool.ts';
+import { systemClock } from '../../../internal/time/clock.ts';
+import { resolvesWithin } from '../../../internal/time/wait.ts';
 import { asError } from '../../../raft/errors.ts';
 import { COPY_DIRECTORY, checkDirectory, DATA_FILE, LOCK_FILE } from '../../data-files.ts';
 import { checkTransaction } from '../../watermark.ts';
@@ -21,18 +23,21 @@ import {
   type StoreDatabases,
 } from '../store-databases.ts';
 
+/** Runs `perform` in the order of the store's writes. Its rejection fails the store. */
+export type Write = (perform: () => Promise<void>) => Promise<void>;
+
 async function* zeros(sizeBytes: number): AsyncGenerator<Uint8Array> {
   yield new Uint8Array(sizeBytes);
 }
 
 /**
- * Replaces a store's data file by a copy without the free pages. The copy is opened before the
- * original is closed, because reads are synchronous and cannot wait.
+ * A copy of a store's data file without the free pages. It is opened before the original is closed,
+ * because reads are synchronous and cannot wait.
  *
  * The copy has its own lock file. If another process had the original's open, LMDB would keep its
  * transaction ID, which can select the copy's empty meta page.
  */
-export class CompactCopy {
+class CompactCopy {
   readonly #environment: LMDBEnvironment;
   readonly #directory: string;
   /** The open copy, and the original's last transaction when the copy began. */
@@ -112,4 +117,33 @@ export class CompactCopy {
     await chown(path, -1, gid);
     await chmod(path, mode);
   }
+}
+
+/**
+ * Replaces the data file by a compact copy. Writes wait for up to `pauseMs`. A slower copy continues,
+ * and is used only if no write came. The environment must stay open until this has settled.
+ */
+export async function replaceByCopy(
+  environment: LMDBEnvironment,
+  write: Write,
+  pauseMs: number,
+): Promise<void> {
+  // The last close of a deleted file frees its blocks, which must not happen on this thread.
+  await using _original = await open(join(environment.path, DATA_FILE));
+  const copy = new CompactCopy(environment);
+  let written: Promise<Error | null> = Promise.resolve(null);
+  let outcome: Error | null | undefined;
+  const finish = async (): Promise<void> => {
+    outcome = (await written) ?? (await copy.use());
+  };
+  try {
+    await write(async () => {
+      written = copy.write().then(() => null, asError);
+      if (await resolvesWithin(systemClock, pauseMs, written)) await finish();
+    });
+    if (outcome === undefined) await written.then(() => write(finish));
+  } finally {
+    await copy.removeUnused();
+  }
+  if (outcome) throw outcome;
 }

@@ -1,16 +1,13 @@
-import { open } from 'node:fs/promises';
-import { join } from 'node:path';
 import { type DiskSpace, FLOOR, reserveOf } from '../../../internal/files/disk-space.ts';
 import { measureDisk } from '../../../internal/files/measure-disk.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { resolvesWithin } from '../../../internal/time/wait.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { LogSpace } from '../../../raft/ports/space.ts';
-import { DATA_FILE } from '../../data-files.ts';
 import type { LMDBEnvironment } from '../lmdb-environment.ts';
 import { type PageBytes, pageBytesOf } from '../store-databases.ts';
 import { findBlocker } from './blockers.ts';
-import { CompactCopy } from './compact-copy.ts';
+import { replaceByCopy, type Write } from './compact-copy.ts';
 import { isAttemptDue, readUnshrunkStarts, writeUnshrunkStarts } from './start-backoff.ts';
 
 /** A write or a start waits this long for a copy, which is half of what counts as a stalled disk. */
@@ -23,9 +20,6 @@ const WASTED_BYTES = 64 * 2 ** 20;
 
 /** The stores of a process take turns, because a copy holds a pool thread and may fill the disk. */
 let lastTurn: Promise<unknown> = Promise.resolve();
-
-/** Runs `perform` in the order of the store's writes. Its rejection fails the store. */
-type Write = (perform: () => Promise<void>) => Promise<void>;
 
 /** Fewer free pages do no harm, because they count toward the reserve. */
 function isWorthShrinking({ unusedBytes }: PageBytes, disk: DiskSpace): boolean {
@@ -116,7 +110,7 @@ export class Shrinker {
       const disk = await measureDisk(this.#environment.path);
       await this.#assertUnblocked(disk);
       const leftMs = endMs - systemClock.monotonicMs();
-      if (leftMs > 0) await this.#replaceFile(leftMs);
+      if (leftMs > 0) await replaceByCopy(this.#environment, this.#write, leftMs);
     });
     return resolvesWithin(systemClock, MAX_PAUSE_MS, shrunk).catch(() => false);
   }
@@ -127,7 +121,7 @@ export class Shrinker {
     if (disk !== null && !isWorthShrinking(this.#pages, disk)) return;
     await this.#assertUnblocked(disk);
     try {
-      await this.#replaceFile(Math.min(maxPauseMs, MAX_PAUSE_MS));
+      await replaceByCopy(this.#environment, this.#write, Math.min(maxPauseMs, MAX_PAUSE_MS));
       this.#failure = null;
     } catch (thrown) {
       const last = this.#failure;
@@ -142,27 +136,5 @@ export class Shrinker {
     const blocker =
       disk === null ? 'the disk cannot be measured' : await this.#findBlocker(this.#pages, disk);
     if (blocker !== null) throw new Error(blocker);
-  }
-
-  /** Writes wait for up to `pauseMs`. A slower copy continues, and is used only if no write came. */
-  async #replaceFile(pauseMs: number): Promise<void> {
-    // The last close of a deleted file frees its blocks, which must not happen on this thread.
-    await using _original = await open(join(this.#environment.path, DATA_FILE));
-    const copy = new CompactCopy(this.#environment);
-    let written: Promise<Error | null> = Promise.resolve(null);
-    let outcome: Error | null | undefined;
-    const finish = async (): Promise<void> => {
-      outcome = (await written) ?? (await copy.use());
-    };
-    try {
-      await this.#write(async () => {
-        written = copy.write().then(() => null, asError);
-        if (await resolvesWithin(systemClock, pauseMs, written)) await finish();
-      });
-      if (outcome === undefined) await written.then(() => this.#write(finish));
-    } finally {
-      await copy.removeUnused();
-    }
-    if (outcome) throw outcome;
   }
 }
