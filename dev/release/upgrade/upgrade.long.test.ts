@@ -1,7 +1,10 @@
+import { execFileSync } from 'node:child_process';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../../fixtures/real-world.ts';
+import { fileMiB, KEPT, openBloated } from '../../fixtures/store/bloated-lmdb.ts';
 import { killChildren } from '../../processes/cluster/program.ts';
 import { ROOT } from '../../root.ts';
 import { lastReleaseTag, RELEASES, UNTAGGED_RELEASE } from '../history.ts';
@@ -76,6 +79,27 @@ describe(`rolling upgrade from ${commit} and rollback, under load`, () => {
   const data = join(released.root, 'data');
   beforeAll(() => buildRelease(released.name, released.root));
   afterAll(() => killChildren());
+
+  it('lets the release read and write an LMDB file that has shrunk', async () => {
+    const path = join(directory, 'shrunk');
+    await (await openBloated(path, 65)).close();
+    await (await newLMDBStore(path)).close();
+    expect(await fileMiB(path)).toBe(0);
+    const script = `
+      import { newLMDBStore } from 'quorate/store/lmdb';
+      await using store = await newLMDBStore(process.argv[1]);
+      const logs = store.getLogRange(store.firstIndex(), store.lastIndex(), 2 ** 30);
+      await store.storeLogs(logs.map((log) => ({ ...log, index: log.index + logs.length })));
+      const key = Buffer.from('CurrentTerm');
+      await store.setUint64(key, store.getUint64(key) + 1);`;
+    execFileSync(process.execPath, ['--input-type=module', '-e', script, path], {
+      cwd: released.root,
+    });
+    await using store = await newLMDBStore(path);
+    expect(store.getUint64(KEPT.key)).toBe(KEPT.value + 1);
+    for (const { index, data } of KEPT.logs)
+      expect(Uint8Array.from(store.getLog(index + KEPT.logs.length).data ?? [])).toEqual(data);
+  });
 
   // These run concurrently, because they are mostly idle.
   it.concurrent('applies every acknowledged write exactly once on three Raft nodes', async () => {
