@@ -5,7 +5,7 @@ import { quorateWithInput } from '../../../dev/fixtures/admin/admin-cluster.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { loadOrCreateServerID, type StableStore } from '../../../index.ts';
 import { KEY_CURRENT_TERM } from '../../../raft/internal.ts';
-import { RESET_MARKER_FILE } from '../../../store/internal.ts';
+import { COPY_DIRECTORY, RESET_MARKER_FILE, UNSHRUNK_FILE } from '../../../store/internal.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 
 it('resumes a reset whose map has already moved, but rejects a mistyped --map', async () => {
@@ -48,6 +48,17 @@ it("leaves a state machine's own files in place, and says to move them", async (
   await writeFile(join(directory, 'state.db'), 'rows');
   expect((await quorateWithInput([], 'reset', directory)).out).toContain('keeps its own files');
   expect(await readdir(directory)).toContain('state.db');
+});
+
+it('moves what is left of an attempt to shrink the store', async () => {
+  const directory = await temporaryDirectory(onTestFinished);
+  await withStore(directory, loadID);
+  const store = join(directory, 'raft');
+  await mkdir(join(store, COPY_DIRECTORY));
+  await writeFile(join(store, COPY_DIRECTORY, 'data.mdb'), 'half a copy');
+  await writeFile(join(store, UNSHRUNK_FILE), '');
+  expect((await quorateWithInput([], 'reset', directory)).code).toBe(0);
+  expect(await readdir(store)).toEqual(['owner']);
 });
 
 it('moves nothing if the store is empty', async () => {
