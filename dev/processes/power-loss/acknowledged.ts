@@ -13,6 +13,8 @@ export type Acknowledgment =
   | { readonly kind: 'vote'; readonly term: number; readonly candidate: string }
   /** A snapshot up to `index`. */
   | { readonly kind: 'snapshot'; readonly index: number }
+  /** The end of a shrink, which must keep all earlier writes. */
+  | { readonly kind: 'shrink' }
   /** Map writes 1 through `count`. */
   | { readonly kind: 'writes'; readonly count: number };
 
@@ -44,7 +46,7 @@ export class Acknowledged {
     } else if (ack.kind === 'snapshot') {
       this.snapshotIndex = ack.index;
       this.entries.clear();
-    } else {
+    } else if (ack.kind === 'entries') {
       const conflict = this.#firstConflict(ack.entries);
       for (const index of [...this.entries.keys()]) {
         if (index >= conflict) this.entries.delete(index);

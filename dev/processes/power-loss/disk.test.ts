@@ -110,6 +110,22 @@ describe('RecordedDisk', () => {
     });
   });
 
+  it('persists each half of a rename between directories with its own directory', async () => {
+    const lines = [
+      `1 mkdir(${hex('/d/e')}, 0700) = 0`,
+      ...BEGIN,
+      `1 rename(${hex('/d/f')}, ${hex('/d/e/f')}) = 0`,
+      opened('/d/e', 5, 'O_RDONLY'),
+    ];
+    const names = async (...syncs: string[]) =>
+      Object.keys(await survivingFiles(replay([...lines, ...syncs]))).sort();
+    const [source, target] = ['1 fsync(4</d>) = 0', '1 fsync(5</d/e>) = 0'];
+    expect(await names()).toEqual(['f']);
+    expect(await names(source)).toEqual([]);
+    expect(await names(target)).toEqual([join('e', 'f'), 'f']);
+    expect(await names(source, target)).toEqual([join('e', 'f')]);
+  });
+
   it('truncates files on ftruncate and O_TRUNC', async () => {
     const lines = [...BEGIN, wrote(3, 'old', 0), '1 fdatasync(3</d/f>) = 0'];
     const cut = replay([...lines, '1 ftruncate(3</d/f>, 1) = 0']);

@@ -258,13 +258,21 @@ export class RecordedDisk {
       return true;
     }
     if (call.name === 'rename') {
-      if (dirname(other) !== dirname(path))
-        throw new Error(`unsupported cross-directory rename: ${path}`);
-      parent.changes.push((names) => {
-        const node = names.get(name);
-        names.delete(name);
-        if (node !== undefined) names.set(newName, node);
-      });
+      const moved = this.#live.get(path);
+      if (moved === undefined) throw new Error(`${path} was never created`);
+      const remove: DirectoryChange = (names) => names.delete(name);
+      const add: DirectoryChange = (names) => names.set(newName, moved);
+      const newParent = this.#parentOf(other);
+      if (newParent === parent) {
+        parent.changes.push((names) => {
+          remove(names);
+          add(names);
+        });
+      } else {
+        // Each directory needs its own sync, so the file may end up in both, or in neither.
+        parent.changes.push(remove);
+        newParent.changes.push(add);
+      }
       for (const [below, node] of [...this.#live]) {
         if (below !== path && !below.startsWith(`${path}/`)) continue;
         this.#live.delete(below);

@@ -3,6 +3,8 @@
  * ..." once the node acknowledges it. Roles:
  * - `leader`: the only voter, which applies commands.
  * - `follower`: receives vote requests, entries and snapshots from an in-process peer.
+ *
+ * An LMDB store also shrinks its file a few times.
  */
 import { writeSync } from 'node:fs';
 import { newRaft, type Raft, silentLogger } from '../../../index.ts';
@@ -22,9 +24,11 @@ import {
 } from '../../../raft/ports/messages.ts';
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
 import { LMDBEnvironment } from '../../../store/lmdb/lmdb-environment.ts';
+import { LMDBStore } from '../../../store/lmdb/lmdb-store.ts';
+import { replaceByCopy } from '../../../store/lmdb/shrink/compact-copy.ts';
 import { openSegments, WALStore } from '../../../store/wal/wal-store.ts';
 import { type InmemTransport, newInmemTransportWithTimeout } from '../../../transport/index.ts';
-import { openStore, parseStoreName } from '../peer/stores.ts';
+import { parseStoreName } from '../peer/stores.ts';
 import type { AcknowledgedEntry, Acknowledgment } from './acknowledged.ts';
 
 const [role = '', directory = '', storeName = ''] = process.argv.slice(2);
@@ -74,6 +78,7 @@ async function runLeader(raft: Raft): Promise<void> {
       return true;
     });
     if (round % 8 === 0) await raft.snapshot();
+    if (round % 8 === 1) await startShrink();
   }
 }
 
@@ -167,8 +172,32 @@ async function openSmallWAL(): Promise<WALStore> {
   return new WALStore(database, await openSegments(parts));
 }
 
-const name = parseStoreName(storeName);
-const store = name === 'wal' ? await openSmallWAL() : await openStore(name, directory);
+/** Shrinks on request, because a file with enough free pages would make every crash image large. */
+class ShrinkingStore extends LMDBStore {
+  readonly shrink: () => Promise<void>;
+
+  constructor(environment: LMDBEnvironment) {
+    super(environment);
+    this.shrink = () => replaceByCopy(environment, (perform) => this.write(perform), NO_LIMIT_MS);
+  }
+}
+
+let shrunk: Promise<void> | undefined;
+let shrinks = 0;
+
+/** Every other shrink ends before the next request, whose sync would hide an unsynced copy. */
+async function startShrink(): Promise<void> {
+  if (!(store instanceof ShrinkingStore)) return;
+  await shrunk;
+  shrinks += 1;
+  if (shrinks % 2 === 0) shrunk = store.shrink();
+  else await withMarkers({ kind: 'shrink' }, () => store.shrink().then(() => true));
+}
+
+const store =
+  parseStoreName(storeName) === 'wal'
+    ? await openSmallWAL()
+    : new ShrinkingStore(await LMDBEnvironment.open(`${directory}/raft`, 'newLMDBStore'));
 const snaps = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
 // Under strace on a busy machine, a response can take longer than any usual timeout.
 const [, trans] = newInmemTransportWithTimeout('node', NO_LIMIT_MS);
@@ -194,7 +223,11 @@ const raft = await newRaft(config, fsm, store, store, snaps, trans);
 if (role === 'leader') await runLeader(raft);
 else {
   const peer = new Peer(peerTrans, raft);
-  for (let round = 1; round <= ROUNDS / 2; round += 1) await peer.runRound(round, configuration);
+  for (let round = 1; round <= ROUNDS / 2; round += 1) {
+    await peer.runRound(round, configuration);
+    if (round % 4 === 3) await startShrink();
+  }
 }
+await shrunk;
 await raft.shutdown();
 await store.close();
