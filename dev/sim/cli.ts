@@ -6,12 +6,19 @@ import { clusterSearch } from './cluster/search.ts';
 import { gossipSearch } from './gossip/search.ts';
 import { RaftSearch } from './raft/search.ts';
 import { smallDiskRun } from './raft/space/small-disk-runs.ts';
-import { diagnosisSearch, platformSearch, replicaSearch } from './replica/search.ts';
+import {
+  diagnosisSearch,
+  nodeDiagnosisSearch,
+  platformSearch,
+  replicaSearch,
+} from './replica/search.ts';
 import type { Search } from './search.ts';
 
 fillReleasedBlocks();
 
-const USAGE = `usage: npm run sim -- [raft|small-disks|cluster|replicas|platform|diagnosis|gossip] [options]
+const USAGE = `usage: npm run sim -- [SIMULATOR] [options]
+  SIMULATOR     raft (default), small-disks, cluster, replicas, platform, diagnosis,
+                node-diagnosis or gossip
   --seed N      first seed; default 1, or random with --minutes
   --count N     number of seeds; default 1
   --minutes N   run for N minutes instead of a fixed count
@@ -42,6 +49,7 @@ const OTHER_SEARCHES = new Map([
   ['replicas', replicaSearch],
   ['platform', platformSearch],
   ['diagnosis', diagnosisSearch],
+  ['node-diagnosis', nodeDiagnosisSearch],
   ['gossip', gossipSearch],
 ]);
 /** Exclusive upper bound for random seeds. */

@@ -12,9 +12,11 @@ import { adminCall } from './admin-call.ts';
 import { resolveAlias } from './aliases.ts';
 import type { GoneVoters } from './gone-voters.ts';
 import type { Machines } from './machines.ts';
-import { diagnose, STATUS_TIMEOUT_MS } from './status.ts';
+import { diagnose, START_AT } from './status.ts';
 
 const PAUSE_MS = 700;
+/** How long the operator waits for a server's response. */
+const STATUS_TIMEOUT_MS = 1000;
 /** How long the operator waits before stopping a Go voter, or starting it again. */
 const PATIENCE_MS = 10_000;
 /** How likely the operator is to remove an absent member at one look, while the faults last. */
@@ -38,12 +40,15 @@ export class ClusterOperator {
   readonly #refusals = new Map<ServerID, number>();
 
   constructor(machines: Machines, gone: GoneVoters, count: (what: string) => void) {
-    const { scheduler, randomFor } = machines.hosts.world;
     this.#machines = machines;
     this.#gone = gone;
     this.#count = count;
-    this.#random = randomFor('operator');
-    const process = new SimProcess(scheduler, 'operator');
+    this.#random = machines.hosts.world.randomFor('operator');
+  }
+
+  /** Begins to watch the cluster. */
+  start(): void {
+    const process = new SimProcess(this.#machines.hosts.world.scheduler, 'operator');
     process.deliver(0, () => this.#watch(process));
   }
 
@@ -145,14 +150,35 @@ export class ClusterOperator {
     return true;
   }
 
+  /** Moves a server back if `status` says so, because only some of the moved voters have the ID. */
+  async #undoMove({ address, leaderlessMs }: AdminStatus): Promise<void> {
+    const machines = this.#machines;
+    const { world, faultsHaveEnded } = machines.hosts;
+    if (!faultsHaveEnded || (leaderlessMs ?? 0) < 2 * PATIENCE_MS) return;
+    const { findings } = await diagnose(world, address);
+    const refusals = findings.filter(({ code }) => REFUSALS.includes(code));
+    const advice = refusals.flatMap((finding) => finding.advice.map(adviceText)).join('; ');
+    const [, id = '', former] = START_AT.exec(advice) ?? [];
+    const [host] = machines.hostsOf(id);
+    if (host === undefined || former === undefined) return;
+    const move = { host, address: resolveAlias(former) };
+    if (world.network.endpointAt(move.address) !== undefined) return;
+    if (!machines.addresses.book([machines.stayOf(move)])) return;
+    world.write?.('--', advice);
+    machines.relocate(move, 'kill', 0);
+    host.start();
+    this.#count('undone move');
+  }
+
   /** Follows the finding about a member that refuses its leader: a transfer, or else a reset. */
-  async #endRefusal({ id, rejectedPeers }: AdminStatus): Promise<void> {
+  async #endRefusal(status: AdminStatus): Promise<void> {
+    const { id, rejectedPeers } = status;
     const machines = this.#machines;
     const { world, faultsHaveEnded } = machines.hosts;
     const leader = machines.served.find(
       (host) => host.isLeader && rejectedPeers.some(({ address }) => address === host.address),
     );
-    if (leader === undefined) return;
+    if (leader === undefined) return this.#undoMove(status);
     const { findings, clusterID, term, configurationIndex } = await diagnose(world, leader.address);
     const finding = findings.find((one) => one.id === id && REFUSALS.includes(one.code));
     if (finding === undefined) return;

@@ -28,7 +28,7 @@ import { type Origins, originsOf } from './origin.ts';
 import { plainMajority } from './plain-majority.ts';
 import { quorumRule } from './quorum-rule.ts';
 import { Restores } from './restores.ts';
-import { RunningServer } from './scripted-cluster.ts';
+import { RunningServer, type ServerOptions } from './scripted-cluster.ts';
 import { Service } from './service.ts';
 import { type SitePlan, traitsOf } from './site-plan.ts';
 
@@ -63,6 +63,14 @@ export interface Surroundings {
   /** Creates the cluster's world, whose `site` is its name. */
   newWorld(profile: Profile, rules: readonly Invariant[]): World & { readonly site: string };
   readonly addresses: AddressBook;
+  /** The settings that are not left to chance. */
+  readonly profile?: Partial<Profile>;
+  /** Starts a server from its origin. Default: a {@link Service}, whose calls are checked. */
+  readonly program?: (
+    host: SimNode,
+    process: SimProcess,
+    origin: ServerOptions,
+  ) => Promise<RunningServer>;
 }
 
 /** One cluster, whose services crash, move, leave, restore, lose their disks and are copied. */
@@ -83,12 +91,17 @@ export class Site {
   readonly #services = new Map<SimNode, Service>();
   #injector: FaultInjector | null = null;
 
-  constructor(plan: SitePlan, random: Random, { newWorld, addresses }: Surroundings) {
+  constructor(plan: SitePlan, random: Random, surroundings: Surroundings) {
+    const { newWorld, addresses, profile: fixed, program = this.#boot.bind(this) } = surroundings;
     const { nodes } = plan;
     this.plan = plan;
     this.isPlain = plan.plainUntil !== null;
     this.#random = random;
-    const profile = drawReplicaProfile(random, { nodes, ...(plan.isForgetful && FORGETFUL) });
+    const profile = drawReplicaProfile(random, {
+      nodes,
+      ...(plan.isForgetful && FORGETFUL),
+      ...fixed,
+    });
     const gone = new GoneVoters();
     const rule = quorumRule({
       gone,
@@ -99,7 +112,12 @@ export class Site {
     this.world = world;
     this.name = world.site;
     this.#history = new CallHistory(this.violated);
-    this.hosts = new SupervisedCluster(world, (host, process) => this.#boot(host, process));
+    this.hosts = new SupervisedCluster(world, async (host, process) => {
+      const origin = { ...this.#origins.get(host), id: this.machines.idOf(host) };
+      const server = await program(host, process, origin);
+      this.#origins.delete(host);
+      return server;
+    });
     this.machines = new Machines(this.hosts, addresses);
     for (const id of 'abcde'.slice(0, nodes)) this.machines.add(id);
     this.#origins = originsOf(this.machines, random, plan);
@@ -194,7 +212,7 @@ export class Site {
   readonly violated = (rule: string, message: string): void =>
     this.world.checker.violated(rule, message);
 
-  async #boot(host: SimNode, process: SimProcess): Promise<RunningServer> {
+  async #boot(host: SimNode, process: SimProcess, origin: ServerOptions): Promise<RunningServer> {
     const history = this.#history;
     const machines = this.machines;
     const delayMs = this.plan.servesLate ? oneOf(host.random, SERVE_DELAYS_MS) : 0;
@@ -202,8 +220,7 @@ export class Site {
     if (isLate && !hasStoredGuard(host)) machines.plain.add(host);
     else machines.plain.delete(host);
     const server = await RunningServer.start(host, process, {
-      ...this.#origins.get(host),
-      id: machines.idOf(host),
+      ...origin,
       serves: host === machines.go ? 'go' : isLate ? 'nothing' : 'cluster',
       config: { restoreGracePeriod: RESTORE_GRACE_MS },
       isFragmented: host.random.next() < 0.15,
@@ -212,7 +229,6 @@ export class Site {
         return position;
       },
     });
-    this.#origins.delete(host);
     if (host === machines.go) return server;
     const left = (): void => this.#retire(host);
     const context = { history, machines, isBusy: this.plan.isBusy, violated: this.violated, left };

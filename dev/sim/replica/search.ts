@@ -1,4 +1,5 @@
 import { ExemptionCounts } from '../../../testing/sim/checker/exemptions.ts';
+import { runNodeDiagnosis } from '../cluster/diagnosis/run.ts';
 import type { Search } from '../search.ts';
 import { shrink } from '../shrink.ts';
 import { runDiagnosis } from './diagnosis/run.ts';
@@ -103,5 +104,10 @@ export function platformSearch(printing: PrintOptions): Search {
 
 /** Fuzzes diagnosis: under persistent faults, the operator runs `status` and follows its advice. */
 export function diagnosisSearch(printing: PrintOptions): Search {
-  return new ReplicaSearch([runDiagnosis], printing);
+  return new ReplicaSearch([runDiagnosis, runNodeDiagnosis], printing);
+}
+
+/** Like {@link diagnosisSearch}, but without the replicas. */
+export function nodeDiagnosisSearch(printing: PrintOptions): Search {
+  return new ReplicaSearch([runNodeDiagnosis], printing);
 }
