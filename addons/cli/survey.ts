@@ -1,15 +1,42 @@
+import { printable } from '../../internal/text.ts';
+import { asError } from '../../raft/internal.ts';
+import type { UnreachablePeer } from '../admin/diagnosis/health-check.ts';
 import type { DiagnosisInput, StatusResponses } from '../admin/diagnosis/status-responses.ts';
+import { DialError } from '../admin/requests/admin-client.ts';
 import { HEALTH_CHECK, HEALTH_PROBE_TIMEOUT_MS } from '../admin/requests/health-check.ts';
-import type { Connection } from './connection.ts';
+import type { Connection, Recipient } from './connection.ts';
 import { queryMember } from './survey/query-server.ts';
 import { collectHealthInput, type SurveyClient, takeSurvey } from './survey/take-survey.ts';
+
+/** Tests the link to a server without the admin API, by having `from` relay a Raft probe. */
+async function probeLink(
+  connection: Connection,
+  from: Recipient,
+  to: Recipient,
+): Promise<UnreachablePeer[]> {
+  // A request is never relayed twice.
+  if (connection.routes.needsRelay.has(from.address)) return [];
+  try {
+    const { id } = await connection.probe({ to, via: from }, HEALTH_PROBE_TIMEOUT_MS);
+    return [to.id, ''].includes(id) ? [] : [{ id: to.id, error: `${id} responds at its address` }];
+  } catch (error) {
+    return error instanceof DialError
+      ? []
+      : [{ id: to.id, error: printable(asError(error).message) }];
+  }
+}
 
 function newSurveyClient(connection: Connection): SurveyClient {
   return {
     nowMs: () => connection.clock.wallTime().getTime(),
     query: (to) => queryMember(connection, to),
-    healthCheck: (to, others) =>
-      connection.call(to, HEALTH_CHECK, others, 2 * HEALTH_PROBE_TIMEOUT_MS),
+    async healthCheck(from, others, raftOnly) {
+      const [check, ...links] = await Promise.all([
+        connection.call(from, HEALTH_CHECK, others, 2 * HEALTH_PROBE_TIMEOUT_MS),
+        ...raftOnly.map((to) => probeLink(connection, from, to)),
+      ]);
+      return { ...check, unreachable: [...check.unreachable, ...links.flat()] };
+    },
     known: connection.routes,
   };
 }

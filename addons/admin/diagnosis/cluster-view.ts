@@ -2,6 +2,7 @@ import {
   type FollowerStatus,
   type LeaderInfo,
   type Server,
+  type ServerAddress,
   type ServerID,
   ServerSuffrage,
 } from '../../../index.ts';
@@ -86,7 +87,7 @@ export interface ClusterView {
   readonly counts: Counts;
   /** The most complete one; `null` if a server claims to lead. */
   readonly rollCall: RollCallView | null;
-  /** The servers that may have a newer log, and that were not queried. Empty if there is a leader. */
+  /** The servers that may have a newer log, and that were not reached. Empty if there is a leader. */
   readonly unlisted: readonly LeaderInfo[];
 }
 
@@ -310,16 +311,22 @@ function serversOf(
     .filter(({ isMember, condition }) => isMember || condition !== 'address-taken');
 }
 
-/** Returns the senders that a leaderless server reports, unless the survey has covered them. */
+/** Returns the leaders and other senders that the servers report, unless the survey has covered them. */
 function unlistedBeside(servers: readonly ServerView[], survey: StatusResponses): LeaderInfo[] {
   // This includes a member at another's address, which the view lacks.
   const statuses = survey.servers.flatMap(({ response }) => statusIn(response) ?? []);
   const isCovered = ({ id, address }: LeaderInfo): boolean =>
     statuses.some((one) => one.id === id && one.address === address) ||
     servers.some((one) => one.id === id && (one.address === address || idIn(one.response) === id));
-  const senders = statusesOf(survey).flatMap(({ leader, unlisted }) =>
-    leader === '' ? unlisted : [],
-  );
+  const isClosed = (at: ServerAddress): boolean =>
+    survey.servers.some(
+      ({ address, response }) =>
+        address === at && response.kind === 'unreachable' && response.isPortClosed,
+    );
+  const senders = statusesOf(survey).flatMap(({ leader, leaderAddress: address, unlisted }) => {
+    if (leader === '') return unlisted;
+    return address === '' || isClosed(address) ? [] : { id: leader, address };
+  });
   const latest = new Map(senders.map((sender) => [sender.id, sender]));
   return [...latest.values()].filter((sender) => !isCovered(sender));
 }

@@ -7,6 +7,7 @@ import {
   ownStatusIn,
   type QueriedServer,
   type StatusResponses,
+  statusesOf,
 } from '../../admin/diagnosis/status-responses.ts';
 import type { Recipient } from '../connection.ts';
 import type { Routes } from './routes.ts';
@@ -19,7 +20,12 @@ export interface SurveyClient {
   /** Milliseconds since 1970. */
   nowMs(): number;
   readonly query: (to: Recipient) => Promise<QueriedServer>;
-  healthCheck(to: Recipient, others: readonly ServerID[]): Promise<HealthCheck>;
+  /** Tests the links to `others`, and to `raftOnly`, which lack the admin API. */
+  healthCheck(
+    to: Recipient,
+    others: readonly ServerID[],
+    raftOnly: readonly Recipient[],
+  ): Promise<HealthCheck>;
   /** Results from the previous survey. */
   readonly known: Pick<Routes, 'identity' | 'members' | 'voters'>;
 }
@@ -37,6 +43,22 @@ function idOf({ address, response }: QueriedServer, members: readonly Recipient[
  */
 export function membersToQuery({ members, unfound }: AdminStatus): Recipient[] {
   return members.filter(({ id }) => !unfound.includes(id));
+}
+
+/** Returns the leaders that were not found where they are listed. Without `serveCluster`, one may have moved. */
+function movedLeaders(survey: StatusResponses): Recipient[] {
+  const wasQueried = (leader: Recipient) =>
+    survey.servers.some(({ id, address, response }) =>
+      idIn(response) === leader.id
+        ? [leader.id, ''].includes(id)
+        : id === leader.id && address === leader.address,
+    );
+  const named = statusesOf(survey).map(({ leader: id, leaderAddress: address }) => ({
+    id,
+    address,
+  }));
+  const missing = named.filter((one) => one.id !== '' && one.address !== '' && !wasQueried(one));
+  return [...new Map(missing.map((one) => [one.id, one])).values()];
 }
 
 /**
@@ -74,7 +96,11 @@ export async function takeSurvey(
   };
   const named = membersOf(first);
   await Promise.all((named.length > 0 ? named : known.members).map(query));
-  const others = [...queried.values()].filter((server) => server !== null);
+  const answered = () => [...queried.values()].filter((server) => server !== null);
+  const moved = movedLeaders({ timeMs, identity, servers: [first, ...answered()] });
+  const leaders = await Promise.all(moved.map(client.query));
+  await Promise.all(leaders.flatMap(membersOf).map(query));
+  const others = [...answered(), ...leaders];
   const members = [first, ...others].flatMap(membersOf);
   if (members.length > 0) known.members = members;
   known.identity = identity;
@@ -84,19 +110,25 @@ export async function takeSurvey(
 /** Runs health checks: voters test their links to other voters, and nonvoters to the leader. */
 async function runHealthChecks(
   client: SurveyClient,
+  survey: StatusResponses,
   { servers, leader, rollCall, reference }: ClusterView,
 ): Promise<Map<ServerID, HealthCheck>> {
   const running = servers.filter((one) => one.isMember && one.condition === 'running');
   const healthChecks = new Map<ServerID, HealthCheck>();
   await Promise.all(
     running.map(async (from) => {
-      const others = running.filter(
-        (to) => to !== from && (to === leader || (from.isVoter && to.isVoter)),
-      );
       // A link is tested at the listed address, which says nothing if `from` has missed a move.
       const isOutdated = rollCall !== null || reference?.unfound.includes(from.id);
-      const ids = isOutdated ? [] : others.map(({ id }) => id);
-      const healthCheck = await client.healthCheck(from, ids).catch(() => null);
+      const others = servers.filter(
+        (to) => !isOutdated && to !== from && (to === leader || (from.isVoter && to.isVoter)),
+      );
+      const ids = others.filter((to) => running.includes(to)).map(({ id }) => id);
+      const raftOnly = others.filter(({ condition }) => condition === 'raft-only');
+      // A server that has moved is not at its listed address, and another one may be.
+      const { address } = survey.servers.find(({ response }) => response === from.response) ?? from;
+      const healthCheck = await client
+        .healthCheck({ id: from.id, address }, ids, raftOnly)
+        .catch(() => null);
       if (healthCheck !== null) healthChecks.set(from.id, healthCheck);
     }),
   );
@@ -112,7 +144,7 @@ export async function collectHealthInput(
   const cluster = buildClusterView(survey);
   const voters = cluster.servers.filter(({ isVoter }) => isVoter).map(({ id }) => id);
   if (voters.length > 0) client.known.voters = voters;
-  const healthChecks = await runHealthChecks(client, cluster);
+  const healthChecks = await runHealthChecks(client, survey, cluster);
   const peers = [...healthChecks.values()].flatMap(({ replica }) => replica?.peers ?? []);
   const wasQueried = (peer: Recipient): boolean =>
     survey.servers.some(({ id, address }) => id === peer.id || address === peer.address);

@@ -1,0 +1,69 @@
+import { describe, expect, it } from 'vitest';
+import { simulatedCLI } from '../../../dev/fixtures/admin/simulated-cli.ts';
+import { aliasOf } from '../../../dev/sim/cluster/aliases.ts';
+import { ScriptedCluster, type ServerOptions } from '../../../dev/sim/cluster/scripted-cluster.ts';
+
+const PLAIN = { serves: 'admin' } as const;
+
+/** Forms a cluster that a leads, of nodes without `serveCluster`. */
+async function form(others: Record<string, ServerOptions>, spell = (address: string) => address) {
+  const sim = new ScriptedCluster();
+  const a = await sim.found('a', PLAIN);
+  await sim.call(a, () => a.raft.addVoter(a.id, spell(a.address)));
+  const followers = [];
+  for (const [id, options] of Object.entries(others)) {
+    const server = await sim.start(id, options);
+    await sim.call(a, () => a.raft.addVoter(id, spell(server.address)));
+    followers.push(server);
+  }
+  await sim.run(1000);
+  return { sim, a, followers, cli: simulatedCLI(sim) };
+}
+
+describe('a leader that has moved', () => {
+  async function moveLeader(others: Record<string, ServerOptions>) {
+    const { sim, a: old, followers, cli } = await form(others);
+    for (const { host } of followers) host.crash('kill');
+    // The longest log wins the next election.
+    await sim.call(old, () => old.apply('x', 100).error().then(String));
+    const a = await sim.restart(old, 'sim:new');
+    for (const one of followers.slice(0, 1)) await sim.restart(one);
+    await sim.until(() => a.host.isLeader);
+    await sim.run(2000);
+    return { sim, a, cli };
+  }
+
+  it.each([
+    ['itself', {}, 'sim:new'],
+    ['its only follower', { b: PLAIN, c: PLAIN }, 'sim:b'],
+  ])('is found through %s, and gets its address updated', async (_, others, asked) => {
+    const { sim, a, cli } = await moveLeader(others);
+    const before = await cli.status(asked);
+    expect(before).toMatch(/^AT RISK\nleader-moved a: .*members add sim:new a sim:new`/);
+    expect(before).not.toMatch(/health-check-failed|recover/);
+    await sim.call(a, () => a.raft.addVoter(a.id, a.address));
+    expect(await cli.status(asked)).not.toMatch(/leader-moved|link-broken/);
+  });
+
+  it('is not taken for dead if only the CLI cannot reach it', async () => {
+    const { sim, cli } = await moveLeader({ b: PLAIN, c: PLAIN });
+    sim.world.network.cut('sim:operator', 'sim:new');
+    expect(await cli.status('sim:b')).toMatch(/^UNKNOWN\nserver-unlisted a: /);
+  });
+});
+
+it('does not take an alias of a running or stopped leader for a move', async () => {
+  const { sim, a, followers, cli } = await form({ b: PLAIN, c: PLAIN }, aliasOf);
+  for (const asked of ['sim:a', 'sim:b']) expect(await cli.status(asked)).toBe('HEALTHY');
+  for (const { host } of [a, ...followers.slice(1)]) host.crash('kill');
+  expect(await cli.status('sim:b')).toMatch(/^DOWN\nserver-down a/);
+  await sim.run(10_000);
+  expect(await cli.status('sim:b')).toMatch(/^DOWN\nserver-down a/);
+});
+
+it('finds a broken link to a Go follower, without which no next leader is elected', async () => {
+  const { sim, followers, cli } = await form({ b: PLAIN, c: { serves: 'go' } });
+  expect(await cli.status('sim:a')).toBe('HEALTHY');
+  sim.cut(followers.slice(0, 1), followers.slice(1));
+  expect(await cli.status('sim:a')).toMatch(/^AT RISK\nlink-broken /);
+});
