@@ -46,7 +46,7 @@ it('names a non-voter that no roll call has found, and both remedies', () => {
   const node = { ...NODES, members: withNonvoter, unfound: ['c'] };
   const text = describeCluster({ a: node, b: node, c: { ...node, ...LEADERLESS } });
   expect(text).toContain('nonvoter-not-found: c was not found at 10.0.0.3:7400');
-  expect(text).toContain('quorate members remove 10.0.0.1:7400 c`');
+  expect(text).toMatch(/if c is permanently lost.*quorate members remove 10.0.0.1:7400 c`/);
   expect(text).toContain('quorate members add --nonvoter 10.0.0.1:7400 c 10.0.0.3:7400`');
   const { servers } = diagnoseCluster(clusterFixture({ a: node, b: node, c: TIMED_OUT }));
   expect(servers.map(({ role }) => role)).toEqual(['leader', 'follower', 'NOT FOUND']);

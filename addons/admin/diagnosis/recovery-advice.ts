@@ -81,8 +81,11 @@ export function conditionalRecovery(cluster: ClusterView): Advice[] {
 export function recoveryRunbook(cluster: ClusterView): Advice[] {
   const { servers, reference, unlisted } = cluster;
   const runbooks = runbooksFor(reference?.isReplica);
-  const mayHaveNewerLog = servers.some(({ condition }) =>
-    ['starting', 'rejected', 'id-mismatch', 'cluster-mismatch'].includes(condition),
+  // A server that has lost its disk returns empty, and often with a new ID.
+  const mayHaveNewerLog = servers.some(({ condition, response }) =>
+    condition === 'id-mismatch'
+      ? response.kind !== 'status' || response.status.hasData
+      : ['starting', 'rejected', 'cluster-mismatch'].includes(condition),
   );
   if (mayHaveNewerLog || unlisted.length > 0) return [];
   const premise =
