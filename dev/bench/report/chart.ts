@@ -48,12 +48,12 @@ const ROWS = [
   {
     id: /^write\/1$/,
     title: 'Writes per second, one writer',
-    detail: 'Loopback, 256-byte commands;\nquorate calls tuneGC()',
+    detail: 'Loopback, 256-byte commands',
   },
   {
     id: /^write\/1024$/,
     title: 'Writes per second, 1,024 writers',
-    detail: 'Loopback, 256-byte commands, large batches;\nquorate calls tuneGC()',
+    detail: 'Loopback, 256-byte commands, large batches',
   },
 ];
 

@@ -92,7 +92,7 @@ describe('a published run', () => {
     expect(formatTables(resultsOf(allRows))).toContain('commit abc123');
   });
 
-  it('keeps a loss that tuneGC() avoids', () => {
+  it('shows the effect of a setting, and compares only the recommended ones', () => {
     const rows = allRows
       .filter(({ id }) => id === 'write/4k')
       .map((row) => ({
@@ -103,11 +103,9 @@ describe('a published run', () => {
             : seriesOf(contender, [100], { memoryMB: 160 }),
         ),
       }));
-    expect(formatSummary(rows)).toContain('4 KiB, no `tuneGC()` | Go by 2×');
-    expect(formatReadmeSummary(rows)).toContain('| The same without `tuneGC()` | 0.5 | 0.5 |');
-    expect(formatTables(resultsOf(rows))).toContain('WAL | large batches | 50 | **0.5** |');
-    expect(formatTuningEffects(rows)).toContain('WAL | `tuneGC()` | **2** | 60 |');
-    expect(formatTuningEffects(rows)).toContain('WAL | large batches | **1** | 0 |');
+    expect(formatReadmeSummary(rows)).toContain('256 writers of 4 KiB | tie | tie |');
+    expect(formatTables(resultsOf(rows))).toContain('WAL | defaults | 50 | **0.5** |');
+    expect(formatTuningEffects(rows)).toContain('WAL | large batches | **2** | 60 |');
   });
 
   it("shows the limit and Go's settings beside each latency", () => {

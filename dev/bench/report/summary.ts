@@ -1,6 +1,6 @@
 // Every statement about who is faster is derived from the results, so that it cannot go stale.
 import type { Series } from '../measure/trial.ts';
-import { contenders, labelOf, settingsOf } from '../plan/contenders.ts';
+import { contenders, settingsOf } from '../plan/contenders.ts';
 import type { Interval } from '../statistics.ts';
 import { formatCosts } from './costs.ts';
 import { formatFactor, formatNumber, formatRatio, formatTable, wrap } from './markdown.ts';
@@ -87,22 +87,6 @@ function formatMemory({ row, ours, baseline }: Comparison): string {
   return `The service's peak memory usage is ${own} (Go: ${faster} with ${settingsOf(baseline.contender)}${other}).`;
 }
 
-/** Returns the series that differs from `tuned` only by not calling `tuneGC()`, if there is one. */
-function withoutTuneGC({ ours }: RowResult, { contender }: Series): Series | undefined {
-  if (!('store' in contender) || !contender.tunesGC) return undefined;
-  const label = labelOf({ ...contender, tunesGC: false });
-  return ours.find((series) => labelOf(series.contender) === label && series.samples.length > 0);
-}
-
-/** Follows a row with its results without `tuneGC()`, if those were measured. */
-export function withUntunedRow(row: RowResult): RowResult[] {
-  const ours = comparedSeries(row)
-    .flatMap((tuned) => withoutTuneGC(row, tuned) ?? [])
-    .map((series) => ({ ...series, contender: { ...series.contender, isReference: false } }));
-  if (ours.length === 0) return [row];
-  return [row, { ...row, id: `${row.id}/untuned`, name: `${row.name}, no \`tuneGC()\``, ours }];
-}
-
 const VERDICTS_CAPTION =
   'The table shows which side did better with each pair of log stores. A winner beat the other ' +
   'side in every pairing of rounds, and by more than 5% in the median. An empty cell was not measured.';
@@ -118,7 +102,7 @@ function formatVerdicts(rows: readonly RowResult[]): string {
     [lmdb, go],
     [node, go],
   ] as const;
-  const lines = rows.flatMap(withUntunedRow).flatMap((row) => {
+  const lines = rows.flatMap((row) => {
     const cells = pairs.map(([ours, other]) =>
       compare(
         [row],

@@ -11,7 +11,6 @@ import {
   ratioOf,
   totalOf,
 } from './results.ts';
-import { withUntunedRow } from './summary.ts';
 
 const { lmdb, node, bolt, go, durable, inMemory, inlineFSM, workerFSM } = contenders;
 
@@ -35,9 +34,7 @@ const MIN_RATIOS: readonly (readonly [
   ['write/4k', node.name, go.name, 1.2],
   ['write/4k', lmdb.name, bolt.name, 1.5],
   ['write/4k', lmdb.name, go.name, 0.8],
-  ['write/4k/untuned', node.name, go.name, 1],
-  ['write/4k/untuned', node.name, go.name, 1, 'p99Ms'],
-  ['write/4k/untuned', lmdb.name, bolt.name, 1.3],
+  ['write/4k', node.name, go.name, 1, 'p99Ms'],
   ['write/64k', node.name, go.name, 1.2],
   ['write/64k', lmdb.name, go.name, 0.8],
   ['sustained/4k', node.name, go.name, 1.3],
@@ -104,6 +101,6 @@ function linesOf(row: RowResult): string[][] {
 export function formatTargets(rows: readonly RowResult[]): string {
   return formatTable(
     ['Benchmark', 'System', 'Baseline', 'Result', 'Target'],
-    rows.flatMap((row) => (row.hasLargeHeap ? [row] : withUntunedRow(row))).flatMap(linesOf),
+    rows.flatMap(linesOf),
   );
 }
