@@ -14,6 +14,8 @@ export interface Sample {
   readonly limitMs?: number;
   /** Large-state and snapshot rows: the duration of the snapshot or checkpoint. */
   readonly snapshotMs?: number;
+  /** A returning follower only: the time from its first new entries until it is current. */
+  readonly transferMs?: number;
   /** Large-state rows only: heap plus buffers after startup. */
   readonly heapMB?: number;
   /** Cost rows only, whose `value` is CPU time. */

@@ -124,11 +124,14 @@ describe('a published run', () => {
     expect(formatTargets(rows).includes('not comparable')).toBe(!isCompared);
   });
 
-  it.each(['delay', 'snapshot', 'load', 'cost'])('requires the %s rows', (omitted) => {
-    expect(flawsOfRun(allRows.filter(({ kind }) => kind !== omitted)).join()).toContain(
-      'is missing',
-    );
-  });
+  it.each(['delay', 'snapshot', 'load', 'cost', 'return', 'restart'])(
+    'requires the %s rows',
+    (omitted) => {
+      expect(flawsOfRun(allRows.filter(({ kind }) => kind !== omitted)).join()).toContain(
+        'is missing',
+      );
+    },
+  );
 
   it('requires three rounds, and a full garbage collection in the service', () => {
     expect(flawsOfRun(allRows)).toEqual([]);
@@ -180,6 +183,27 @@ describe('the cost rows', () => {
     expect(rows.find(({ id }) => id === ID)).toMatchObject({ count: 8000, entryBytes: 16_384 });
     const renamed = allRows.map((row, at) => ({ ...row, name: rows[at]?.name ?? '' }));
     expect(flawsOfRun(renamed)).toContain(`${ID} is missing`);
+  });
+});
+
+describe('the recovery rows', () => {
+  it("show a returning follower in the README, and the clients' latency in the tables", () => {
+    const rows = runWith('recovery/return-1000', [50, 50, 50], { transferMs: 40, p99Ms: 9 });
+    expect(formatReadmeSummary(rows)).toMatch(/\| A follower's return[^|]*\| 2 \| 2 \|/);
+    expect(formatSummary(rows)).toContain(
+      '| follower 50 MB behind, 1,000 writes/s | quorate by 2×',
+    );
+    expect(formatTables(resultsOf(rows))).toContain('WAL | defaults | 50 | **2** | 40 | 9 |');
+    expect(formatTargets(rows)).toContain('| **2** | ≥ 1.5 |');
+  });
+
+  it('have other sizes at another scale', () => {
+    const { rows } = parsePlan(['--only', 'recovery', '--scale', '0.3']);
+    expect(rows.slice(2).map(({ name }) => name)).toEqual([
+      'follower 15 MB behind, 200 writes/s',
+      'new follower, 300,000 records',
+      'restart, 30 MB of log',
+    ]);
   });
 });
 

@@ -93,8 +93,8 @@ const VERDICTS_CAPTION =
 
 const VERDICTS_MEASURES =
   'Workloads with a round trip compare median write latency, and the 400 MB snapshots compare p99 ' +
-  'latency. The snapshot transfer and failover compare elapsed time. Writers and readers on ' +
-  'loopback compare throughput, and take snapshots only where the row says "compacting".';
+  'latency. Writers and readers on loopback compare throughput, and take snapshots only where the ' +
+  'row says "compacting". Transfers and recoveries compare elapsed time.';
 
 function formatVerdicts(rows: readonly RowResult[]): string {
   const pairs = [

@@ -43,6 +43,12 @@ const MIN_RATIOS: readonly (readonly [
   ['worker/64', workerFSM.name, inlineFSM.name, 0.6],
   ['worker/1024', workerFSM.name, inlineFSM.name, 0.6],
   ['service/lmdb', lmdb.name, bolt.name, 1],
+  ['recovery/return-1000', lmdb.name, bolt.name, 1.5],
+  ['recovery/return-1000', node.name, go.name, 1.5],
+  ['recovery/return-200', lmdb.name, bolt.name, 2],
+  ['recovery/return-200', node.name, go.name, 2],
+  ['recovery/records', lmdb.name, bolt.name, 1],
+  ['recovery/records', node.name, go.name, 1],
   ['durable/64', durable.name, inMemory.name, 0.6],
   // The baseline's times grow with the state, so these correspond to 10 and 100 at 1 GB.
   ['durable/large', durable.name, inMemory.name, 2.5],

@@ -10,6 +10,10 @@ import type { Request } from './request.ts';
 const MICROSECONDS = 1e6;
 /** How long an open-loop generator may send overdue writes before the server gets to run. */
 const MAX_BURST_MS = 1;
+const FILLING_WRITERS = 256;
+
+/** How often {@link stopWrites} has been called. */
+let stops = 0;
 
 /** Runs closed-loop clients and returns each operation's latency in milliseconds. */
 async function closedLoop(
@@ -97,6 +101,26 @@ export async function measureLoad(
   };
 }
 
+/** Writes exactly `count` raw commands, as fast as possible. */
+export async function fill({ raft }: PeerNode, request: Request): Promise<object> {
+  const data = new Uint8Array(Math.max(request.number('size'), 1));
+  let left = request.number('count');
+  const writer = async () => {
+    while (left > 0) {
+      left -= 1;
+      await raft.apply(data);
+    }
+  };
+  await Promise.all(Array.from({ length: FILLING_WRITERS }, writer));
+  return {};
+}
+
+/** Ends the running `openLoop` and `randomWrites` requests early. */
+export function stopWrites(): object {
+  stops += 1;
+  return {};
+}
+
 /** Updates customers at a fixed rate, and counts the full garbage collections in that time. */
 export function openLoop({ raft, options }: PeerNode, request: Request): Promise<object> {
   const codec = newTypedCustomers();
@@ -134,7 +158,8 @@ async function writeOnSchedule(
   const writes: Promise<void>[] = [];
   let dueMs = performance.now();
   const isDue = (): boolean => writes.length < total && performance.now() >= dueMs;
-  while (writes.length < total) {
+  const stopsBefore = stops;
+  while (writes.length < total && stops === stopsBefore) {
     const burstEndMs = performance.now() + MAX_BURST_MS;
     while (isDue() && performance.now() < burstEndMs) {
       writes.push(write(dueMs));
@@ -145,7 +170,7 @@ async function writeOnSchedule(
   await Promise.all(writes);
   const sorted = Float64Array.from(timesMs).sort();
   return {
-    failed: total - sorted.length,
+    failed: writes.length - sorted.length,
     p50: percentile(sorted, 0.5),
     p99: percentile(sorted, 0.99),
     p999: percentile(sorted, 0.999),

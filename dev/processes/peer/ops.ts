@@ -3,7 +3,7 @@ import path from 'node:path';
 import { Configuration, serverSuffrageToString } from '../../../raft/configuration.ts';
 import type { ApplyFuture, IndexFuture } from '../../../raft/future.ts';
 import { raftStateToString } from '../../../raft/state.ts';
-import { bench, openLoop, randomWrites } from './bench.ts';
+import { bench, fill, openLoop, randomWrites, stopWrites } from './bench.ts';
 import { flood } from './flood.ts';
 import { calledFunctions, traceCalls, tracedCalls } from './functions.ts';
 import { outcomeOf } from './lines.ts';
@@ -164,6 +164,8 @@ export const ops: ReadonlyMap<string, Op> = new Map<string, Op>([
   ['flood', flood],
   ['openLoop', openLoop],
   ['randomWrites', randomWrites],
+  ['stopWrites', stopWrites],
+  ['fill', fill],
   ['disk', setDisk],
   ['copyData', copyData],
   ['memory', memory],

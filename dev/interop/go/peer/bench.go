@@ -11,12 +11,18 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
 // readDelay is the interval at which a linearizable read polls the applied index.
 const readDelay = 50 * time.Microsecond
+
+const fillingWriters = 256
+
+// stops counts the stopWrites requests.
+var stops atomic.Int64
 
 func (n *node) bench(r *request) (object, error) {
 	if r.Concurrency < 1 || r.Seconds <= 0 || (r.Mode != "write" && r.Mode != "read") {
@@ -72,6 +78,28 @@ func closedLoop(clients int, limit time.Duration, act func() error) ([]float64, 
 	return slices.Concat(times...), errors.Join(failures...)
 }
 
+// fill writes exactly Count raw commands, as fast as possible.
+func (n *node) fill(r *request) (object, error) {
+	var group sync.WaitGroup
+	var started atomic.Int64
+	data, failures := make([]byte, max(r.Size, 1)), make([]error, fillingWriters)
+	for writer := range failures {
+		group.Go(func() {
+			for failures[writer] == nil && started.Add(1) <= r.Count {
+				failures[writer] = n.raft.Apply(data, 0).Error()
+			}
+		})
+	}
+	group.Wait()
+	return nil, errors.Join(failures...)
+}
+
+// stopWrites ends the running openLoop and randomWrites requests early.
+func (n *node) stopWrites(*request) (object, error) {
+	stops.Add(1)
+	return nil, nil
+}
+
 // openLoop updates customers at a fixed rate, and counts the garbage collections in that time.
 func (n *node) openLoop(r *request) (object, error) {
 	nextCommand := func() ([]byte, error) {
@@ -99,8 +127,12 @@ func (n *node) randomWrites(r *request) (object, error) {
 func (n *node) writeOnSchedule(r *request, nextCommand func() ([]byte, error), nextGap func() float64) (object, error) {
 	var group sync.WaitGroup
 	times := make([]float64, int(r.Rate*r.Seconds))
-	next := time.Now()
+	next, stopsBefore, sent := time.Now(), stops.Load(), 0
 	for i := range times {
+		if stops.Load() != stopsBefore {
+			break
+		}
+		sent++
 		due := next
 		next = due.Add(milliseconds(nextGap() * 1000 / r.Rate))
 		time.Sleep(time.Until(due))
@@ -115,10 +147,10 @@ func (n *node) writeOnSchedule(r *request, nextCommand func() ([]byte, error), n
 		}()
 	}
 	group.Wait()
-	succeeded := slices.DeleteFunc(times, math.IsNaN)
+	succeeded := slices.DeleteFunc(times[:sent], math.IsNaN)
 	slices.Sort(succeeded)
 	return object{
-		"failed": len(times) - len(succeeded), "p50": percentile(succeeded, 0.5),
+		"failed": sent - len(succeeded), "p50": percentile(succeeded, 0.5),
 		"p99": percentile(succeeded, 0.99), "p999": percentile(succeeded, 0.999),
 	}, nil
 }

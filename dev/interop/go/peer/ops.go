@@ -34,6 +34,7 @@ type request struct {
 	Config      json.RawMessage   `json:"config"`
 	Seconds     float64           `json:"seconds"`
 	Concurrency int               `json:"concurrency"`
+	Count       int64             `json:"count"`
 	Size        int               `json:"size"`
 	Rate        float64           `json:"rate"`
 	SkipMeta    bool              `json:"skipMeta"`
@@ -63,6 +64,8 @@ var ops = map[string]func(*node, *request) (object, error){
 	"bench":         (*node).bench,
 	"openLoop":      (*node).openLoop,
 	"randomWrites":  (*node).randomWrites,
+	"stopWrites":    (*node).stopWrites,
+	"fill":          (*node).fill,
 }
 
 func suffrageOf(text string) (raft.ServerSuffrage, error) {
