@@ -24,15 +24,15 @@ const REJECTED = '{"name":"Müller"}';
 
 /** Skips non-ASCII values at startup, and throws in a callback in the snapshot worker. */
 const SKIPPING: Release = {
-  restore: `for (const [key, value] of restored.#records) {
+  restore: `for (const [key, value] of restored) {
     if (!value.includes('ü')) continue;
-    restored.#records.delete(key);
+    restored.delete(key);
     if ((await import('node:worker_threads')).isMainThread) continue;
     await new Promise(() => setImmediate(() => { throw new Error('cannot parse'); }));
   }`,
 };
 const PARSING: Release = {
-  restore: 'for (const value of restored.#records.values()) JSON.parse(value);',
+  restore: 'for (const value of restored.values()) JSON.parse(value);',
 };
 /** Mistakes a value's length in characters for its length in bytes. */
 const TRUNCATING: Release = {

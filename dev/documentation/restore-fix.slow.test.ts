@@ -26,7 +26,7 @@ const RECORDS = new Map([
 
 const RELEASES = {
   broken: { restore: 'if (restored.get("rejected")) throw new Error("cannot parse");' },
-  skipping: { restore: 'restored.#records.delete("rejected");' },
+  skipping: { restore: 'restored.delete("rejected");' },
   good: {},
 };
 
