@@ -21,5 +21,5 @@ it(`gives a state machine the same Buffer as a server gets, in ${BROWSER}`, asyn
   await using profile = await newProfile();
   const tab = await profile.openTab<Buffers>('dev/browser/pages/buffers.ts');
   const command = '81a66469676573748100c403c0ffee';
-  expect(await tab.call('applyBuffer', command)).toEqual(['c0ffee', '/+4=', command]);
+  expect(await tab.call('applyBuffer', command)).toEqual(['c0ffee', '/+4=', 'wP_u', command]);
 });

@@ -4,11 +4,10 @@
  * msgpackr's decoders for them are process-wide and belong to the application.
  */
 
-// Node.js has this module built in. For a browser, a bundler takes the package of that name.
-import { Buffer } from 'buffer';
 import { MsgpackError } from '../msgpack/error.ts';
 import { Timestamp } from '../time/timestamp.ts';
 import { isBytes } from '../type-guards.ts';
+import { Buffer } from './buffer/buffer.ts';
 
 /** These numbers are part of the stored formats. `NoteTag` continues them. */
 export const Tag = {

@@ -7,6 +7,7 @@ export async function applyBuffer(hex: string): Promise<unknown> {
     apply: (command: { digest: Buffer }): string[] => [
       command.digest.toString('hex'),
       command.digest.subarray(1).toString('base64'),
+      command.digest.toString('base64url'),
       fsm.encode(command).toHex(),
     ],
     snapshot: () => [],
