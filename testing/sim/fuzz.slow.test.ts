@@ -284,6 +284,24 @@ describe('fuzzStateMachine with shared objects', () => {
     expect(message).toMatch(CAUSE);
   });
 
+  it('detects a comparison with a constant by identity, which no declaration allows', async () => {
+    const NEVER = new Date(0);
+    const fsm = () => {
+      let ends = new Map<string, Date>();
+      return typedFSM({
+        apply({ key }: Command) {
+          ends.set(key, ends.get(key) === NEVER ? new Date(1) : NEVER);
+        },
+        snapshot: () => ends,
+        async restore(items: AsyncIterable<[string, Date]>) {
+          ends = new Map(await Array.fromAsync(items));
+        },
+      });
+    };
+    const run = fuzzStateMachine({ runs: 10, seed: 1, fsm, command });
+    expect(await failureOf(run)).toMatch(/different state.*its state from the snapshot/s);
+  });
+
   it('names the object when servers differ after a restore', async () => {
     const run = fuzzStateMachine({ runs: 10, seed: 1, fsm: indexed(twoItems, COPY), command });
     expect(await failureOf(run)).toMatch(CAUSE);
