@@ -1,4 +1,13 @@
-import { mkdir, readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises';
+import {
+  mkdir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  symlink,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
@@ -8,6 +17,8 @@ import { logOf } from '../../dev/fixtures/runtime.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { NEEDED_SNAPSHOT, writeRecord } from '../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-snapshot-store.ts';
+import { COPY_DIRECTORY } from '../../store/internal.ts';
+import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
 import { labelAdvice } from '../admin/diagnosis/advice.ts';
@@ -41,6 +52,17 @@ it('detects a truncated log segment and a missing manifest', async (context) => 
   const lost = await verify(directory);
   expect(lost.isGood).toBe(false);
   expect(lost.lines.join('\n')).toMatch(/^bad: .*data\.mdb is corrupt on disk: it is missing/m);
+});
+
+it('does not take an unfinished copy for the data file that is lost', async () => {
+  const path = await temporaryDirectory(onTestFinished);
+  const store = await newLMDBStore(path);
+  await store.storeLog(logOf(1, 1, 10));
+  await store.close();
+  await mkdir(join(path, COPY_DIRECTORY));
+  await rename(join(path, 'data.mdb'), join(path, COPY_DIRECTORY, 'data.mdb'));
+  const { lines } = await verify(path);
+  expect(lines.join('\n')).toContain(`${join(path, 'data.mdb')} is corrupt`);
 });
 
 it.each([

@@ -4,6 +4,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { assertNoGoStoreFiles } from '../../../internal/files/go-stores.ts';
 import { codeOf } from '../../../raft/internal.ts';
 import {
+  COPY_DIRECTORY,
   checkStoreVersion,
   DATA_FILE,
   hasSegments,
@@ -71,7 +72,7 @@ async function find(
   if (await existsAs(inside, kind)) return [inside];
   const found: string[] = [];
   for (const below of await readdir(directory)) {
-    if (below === LOST_AND_FOUND) continue;
+    if (below === LOST_AND_FOUND || below === COPY_DIRECTORY) continue;
     const path = join(directory, below, name);
     try {
       if (await existsAs(path, kind)) found.push(path);
