@@ -52,7 +52,7 @@ jobs:
           addons/replica/backup/ addons/replica/reset/reset-store addons/replica/start
           dev/processes/scenarios/killed-leader dev/release/directories/
           internal/log/ raft/core/ raft/runtime/
-          store/lmdb/block-log store/lmdb/corrupt-pages store/lmdb/lmdb-
+          store/lmdb/block-log store/lmdb/corrupt-pages store/lmdb/lmdb- store/lmdb/shrink/
           transport/conformance transport/network/hostile transport/network/large-transfers
           transport/stream/connection-stream transport/stream/handshake-gate
           transport/stream/member-credentials transport/stream/reconnector

@@ -1,4 +1,4 @@
-import { chmod, chown, open, stat } from 'node:fs/promises';
+import { chmod, chown, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   nodeFileSystem,
@@ -129,7 +129,7 @@ export async function replaceByCopy(
   pauseMs: number,
 ): Promise<void> {
   // The last close of a deleted file frees its blocks, which must not happen on this thread.
-  await using _original = await open(join(environment.path, DATA_FILE));
+  const original = await nodeFileSystem.open(join(environment.path, DATA_FILE));
   const copy = new CompactCopy(environment);
   let written: Promise<Error | null> = Promise.resolve(null);
   let outcome: Error | null | undefined;
@@ -143,7 +143,7 @@ export async function replaceByCopy(
     });
     if (outcome === undefined) await written.then(() => write(finish));
   } finally {
-    await copy.removeUnused();
+    await copy.removeUnused().finally(() => original.close());
   }
   if (outcome) throw outcome;
 }
