@@ -69,6 +69,14 @@ it('advises a lower retain only if that would free space', () => {
   expect(adviceOf(0)).not.toContain('retain');
 });
 
+it('names a reader that holds a deleted snapshot first, and why a file cannot shrink', () => {
+  const adviceOf = (more: object) => diagnose({ c: { ...FULL, ...more } }).findings[0]?.advice;
+  expect(adviceOf({ heldSnapshotBytes: 3e9 })?.[0]).toMatch(/backup or follower .* 3.0 GB/);
+  const blockedShrink = { unusedBytes: 2e9, reason: 'data.mdb is a symbolic link' };
+  expect(adviceOf({ blockedShrink })?.[1]).toMatch(/2.0 GB .* symbolic link.*#reset-a-replica/);
+  expect(JSON.stringify(adviceOf({}))).not.toMatch(/backup|LMDB/);
+});
+
 it('predicts a stop only for a server that does not know its spare space', () => {
   const causeOf = (spareDiskBytes: number | null) =>
     diagnose({ b: { diskFreeBytes: 1e8, spareDiskBytes } }).findings[0]?.cause;

@@ -10,7 +10,10 @@ interface FactSources {
   readonly fsm: SpaceParts['fsm'];
   readonly meter: DiskMeter;
   readonly attempts: SnapshotAttempts;
-  readonly tasks: Pick<SpaceFacts, 'isWriting' | 'affordedBytes'> & { readonly mayReap: boolean };
+  readonly tasks: Pick<SpaceFacts, 'isWriting' | 'affordedBytes'> & {
+    readonly isRunning: boolean;
+    readonly mayReap: boolean;
+  };
   /** The last applied entry that may have deleted data. */
   readonly changedIndex: number;
   readonly isFull: boolean;
@@ -43,6 +46,7 @@ export function gatherFacts(context: NodeContext, sources: FactSources): SpaceFa
     hasOldEntries: hasOld && lateCalls.lateWrite === null,
     affordedBytes: tasks.affordedBytes,
     isFull: sources.isFull,
+    mayShrink: log?.shrink !== undefined && !tasks.isRunning && !context.shrinker.isPostponed,
   };
 }
 

@@ -30,6 +30,8 @@ export interface SpaceFacts {
   /** `SpacePlan.affordableBytes` at the last compaction; `null` if none has freed anything. */
   readonly affordedBytes: number | null;
   readonly isFull: boolean;
+  /** True if the log offers to shrink, and nothing else is making or taking space. */
+  readonly mayShrink?: boolean;
 }
 
 /** The size of the entries that a compaction keeps on a large disk. */
@@ -42,8 +44,12 @@ export function snapshotsPileUp({ snapshots }: SpaceFacts): boolean {
   return snapshots !== null && snapshots.count + 1 < snapshots.retain;
 }
 
-/** What a log that never shrinks once takes is lost to the snapshots, so it is kept this small. */
-export function fileShareOf({ log, snapshots }: SpaceFacts): number {
-  const isShared = log?.keepsFreePages && log.device === snapshots?.device;
-  return isShared ? log.totalBytes / 16 : Number.POSITIVE_INFINITY;
+/** The log, if its free pages take space that the snapshots could use. */
+export function pagedLogOf({ log, snapshots }: Pick<SpaceFacts, 'log' | 'snapshots'>) {
+  return log?.keepsFreePages && log.device === snapshots?.device ? log : null;
+}
+
+/** Only a pause gets free pages back for the snapshots, so such a log is kept this small. */
+export function fileShareOf(facts: SpaceFacts): number {
+  return (pagedLogOf(facts)?.totalBytes ?? Number.POSITIVE_INFINITY) / 16;
 }

@@ -7,10 +7,14 @@ export const WHOLE_LOG_KEPT =
   'keeping the whole log, because a restart loses the snapshots: use newFileSnapshotStore()';
 
 /** How to end a refusal. A follower does not report its stores, but usually has the leader's. */
-export function remedyOf({ policy, isFailing, snapshots }: SpaceFacts): string {
+export function remedyOf(facts: SpaceFacts, isShrinking: boolean): string {
+  const { policy, isFailing, isFull, snapshots } = facts;
   if (policy.keepsWholeLog)
     return 'add space, or use newFileSnapshotStore() so that the log can shrink';
+  if (isShrinking) return 'wait for the log file to shrink, or add space';
   if (isFailing) return 'fix the failing snapshots, or add space';
+  if (isFull && snapshots?.heldBytes)
+    return 'wait for the backup or follower that is reading a deleted snapshot, or add space';
   if (!snapshots?.retainedBytes) return 'add space or delete data';
   return "add space, delete data, or lower the snapshot store's retain";
 }

@@ -7,6 +7,7 @@ export interface SpaceParts {
   readonly fsm: Pick<FsmLoop, 'epoch' | 'fsmIndex' | 'lastSeenIndex'>;
   readonly writer: { readonly pendingBytes: number };
   readonly snapshots: Pick<SnapshotLoop, 'beforeWrite' | 'failure' | 'isBusy' | 'takeEarly'>;
+  readonly receiver: { readonly refusedBytes: number };
   readonly sender: { readonly sentBytes: number };
   /** Has the core compact the log. Resolves when that is done; rejects if the node stops. */
   readonly compact: (snapshot: StoredSnapshot, retention: LogRetention) => Promise<void>;

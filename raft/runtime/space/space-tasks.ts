@@ -54,9 +54,10 @@ export class SpaceTasks {
     this.#keeper = keeper;
   }
 
-  /** True while a task is in progress, or any snapshot. */
+  /** True while a task is in progress, or any snapshot or shrink. */
   get isRunning(): boolean {
-    return this.#count > 0 || this.#parts.snapshots.isBusy;
+    const isShrinking = this.#context.shrinker.running !== undefined;
+    return this.#count > 0 || this.#parts.snapshots.isBusy || isShrinking;
   }
 
   /** See {@link BUSY_MS}. */
@@ -80,7 +81,7 @@ export class SpaceTasks {
   beforeWrite(): Promise<void> | undefined {
     this.isWriting = true;
     if (this.#keeper.meter.latest.snapshots !== null) this.#keeper.update();
-    return this.#reaping;
+    return this.#context.shrinker.running?.then(() => this.#reaping) ?? this.#reaping;
   }
 
   /** Starts a step, unless a task is running. Only a reap runs beside a snapshot, which needs it. */
@@ -89,6 +90,7 @@ export class SpaceTasks {
     if (step === 'reap') this.#reaping = this.#reap(nowMs);
     // It rejects only when the node stops.
     else if (step === 'trim') this.#trim().catch(() => {});
+    else if (step === 'shrink') void this.#shrink();
     else if (this.#maySnapshot(step === 'paced-snapshot', nowMs)) void this.#takeSnapshot(nowMs);
   }
 
@@ -142,6 +144,19 @@ export class SpaceTasks {
     await this.#keeper.meter.measure();
     this.#count -= 1;
     this.#reaping = undefined;
+    this.#keeper.update();
+  }
+
+  async #shrink(): Promise<void> {
+    const { shrinker } = this.#context;
+    const { meter } = this.#keeper;
+    const shrink = meter.latest.log?.shrink;
+    if (shrink === undefined) return;
+    this.#count += 1;
+    shrinker.start(shrink);
+    await shrinker.running;
+    await meter.measure();
+    this.#count -= 1;
     this.#keeper.update();
   }
 
