@@ -64,7 +64,8 @@ it('moves what is left of an attempt to shrink the store', async () => {
 it('moves nothing if the store is empty', async () => {
   const directory = await temporaryDirectory(onTestFinished);
   await withStore(directory, () => {});
-  expect((await quorateWithInput([], 'reset', directory)).out).toContain('nothing was reset');
+  const { out } = await quorateWithInput([], 'reset', directory);
+  expect(out).toMatch(/nothing was reset.*rerun with --map/s);
 });
 
 it.each(['--yes', '-y'])('rejects %s, and says what to type instead', async (flag) => {
