@@ -174,6 +174,11 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^if possible, start (.+) with the old data/, onFirst(start)],
   [/^(\S+) runs at \S+ add it to the seeds/, onFirst(checkLinks)],
   [/^if this persists, (\S+) may have the longest log/, onFirst(electWithout)],
+  [
+    /^if \S+ has moved, run .* members add (\S+) (\S+) (\S+)`/,
+    async ({ deployment, words: [leader = '', id = '', address = ''] }) =>
+      (await members(deployment, leader, { action: 'add', id, address })) === null,
+  ],
   [/^if (\S+) has moved, join\(\) updates/, onFirst(addNode)],
   [/^if (\S+) has moved there/, onFirst(correctAddress)],
   [
@@ -188,7 +193,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^if it is new, .* members add \S+ (\S+)/, onFirst(addNode)],
   [/^only if the cluster is new.* members add/, addEmptyServers],
   [/^start another voter|^add a voter on/, addAnotherVoter],
-  [/^if (\S+) is permanently lost, remove it on/, removeIfLost],
+  [/^if (\S+) is permanently lost, (?:remove it on|.* members remove)/, removeIfLost],
   [
     /^if (\S+) (?:ever had data|lost its data or was reset).*#a-disk-is-lost/,
     ({ deployment, ledger, diagnosis, words: [id = ''] }) =>
@@ -219,6 +224,12 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   ],
   [/^otherwise, start the stopped voters/, ({ deployment }) => restartAndReconnect(deployment)],
   [/#recover-with-go-servers/, (scene) => areMissingLost(scene) && recoverInCode(scene.deployment)],
+  [
+    /^if there was data, start the servers/,
+    ({ deployment }) =>
+      deployment.running.every((host) => isEmpty(host) || !deployment.hasAdmin(host)) &&
+      restartAndReconnect(deployment),
+  ],
   [/^enlarge the disk of (\S+),/, onFirst(addSpace)],
   [
     /^retry in ten seconds; if this persists, read the logs/,
@@ -239,7 +250,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
     nothing,
   ],
   // No run has such a condition, or the advice before it has the same effect.
-  [/^if (a reset left|it was removed|there was data|the disk of|this cluster is a copy)/, nothing],
+  [/^if (a reset left|it was removed|the disk of)/, nothing],
   [/^or lower the retain|^(otherwise, )?both clusters|lists none of the other voters/, nothing],
 ];
 

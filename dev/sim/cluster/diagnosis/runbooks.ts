@@ -11,7 +11,7 @@ import { resolveAlias } from '../aliases.ts';
 import type { Host } from '../machines.ts';
 import { type Deployment, isEmpty } from './deployment.ts';
 import type { Ledger } from './ledger.ts';
-import { gone, members, recover, reset } from './subcommands.ts';
+import { gone, members, NOT_LOST, recover, reset } from './subcommands.ts';
 
 /** How long the operator waits for a server to start, or for a leader. */
 const START_MS = 10_000;
@@ -48,7 +48,14 @@ export async function addNode(deployment: Deployment, host: Host): Promise<boole
     ? listed.suffrage !== ServerSuffrage.Voter
     : deployment.site.machines.nonvoters.has(id);
   const action = isNonvoter ? 'addNonvoter' : 'add';
-  return (await members(deployment, leader.address, { action, id, address })) === null;
+  const refusal = await members(deployment, leader.address, { action, id, address });
+  if (refusal === null) return true;
+  if (refusal.message.includes('remove its ID first')) return removeNode(deployment, id);
+  // A lost member at that address has a finding of its own.
+  const holder = leader.raft?.status().members.find((member) => member.address === address);
+  if (holder === undefined || holder.id === id || deployment.hasLostData(holder.id)) return false;
+  deployment.move(host);
+  return addNode(deployment, host);
 }
 
 /** Makes the address at which the others list a server lead to it again, unless `join` does that. */
@@ -60,7 +67,7 @@ export async function correctAddress(deployment: Deployment, host: Host): Promis
   );
   const former = listed.find((address) => address !== host.address);
   if (former === undefined || plan.hasProvider || !running.includes(host)) return false;
-  if (leader !== undefined) return addNode(deployment, host);
+  if (await addNode(deployment, host)) return true;
   return !host.running?.isServing && moveBack(deployment, host, former);
 }
 
@@ -173,6 +180,10 @@ export async function recoverFrom(deployment: Deployment, first: Host): Promise<
       continue;
     }
     deployment.start(survivor);
+    if (refusal.startsWith(NOT_LOST)) {
+      restartAndReconnect(deployment);
+      for (const host of running) await correctAddress(deployment, host);
+    }
     const [, newer, named] = /^(\S+) has a newer log|and recover (\w+)/.exec(refusal) ?? [];
     survivor = deployment.machineOf(newer ?? named ?? '');
     if (survivor !== undefined) await deployment.wait(START_MS);

@@ -25,6 +25,9 @@ import type { Deployment } from './deployment.ts';
 const TIMEOUT_MS = 30_000;
 const YES: Prompter = { print() {}, requireConfirmation: async () => {} };
 
+/** Begins the error of a `recover` whose question the operator cannot answer with yes. */
+export const NOT_LOST = 'not lost, but unreachable:';
+
 type Outcome = Promise<Error | null>;
 
 async function report(deployment: Deployment, what: string, pending: Promise<unknown>): Outcome {
@@ -108,7 +111,7 @@ export function recover(deployment: Deployment, host: Host, isLost: (id: ServerI
     const unconfirmed = responses
       .map(({ member }) => member.id)
       .filter((id) => id !== host.id && !responded.includes(id) && !isLost(id));
-    if (unconfirmed.length > 0) throw new Error(`not lost, but unreachable: ${unconfirmed}`);
+    if (unconfirmed.length > 0) throw new Error(`${NOT_LOST} ${unconfirmed}`);
     const clusterID = String(randomInteger(host.random, 0, 2 ** 31)).padStart(16, 'e');
     await writeRecord(store, RECOVERY, { clusterID, hasBegun: false });
   });
