@@ -188,6 +188,8 @@ it('stops reporting a rejected sender as soon as the refusal is repaired', async
   const moved = await sim.restart(b, 'sim:new');
   const a = await sim.restart(old);
   await sim.until(() => a.raft.status().rejectedPeers.length > 0);
+  moved.host.crash('kill');
+  await sim.run(3000);
   await sim.restart(moved, b.address);
   await sim.until(() => a.raft.clusterID() === CLUSTER);
   expect(await findingsAt(sim, a)).toEqual([]);
