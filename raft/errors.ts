@@ -67,7 +67,7 @@ export const CORRUPTION_ADVICE = `stop this node and run "${QUORATE} verify" on 
 /** Ends every message that can lead to starting a server without its data. */
 export const NEW_ID_HINT =
   'A Raft node that lost its data may keep its ID within limits, but needs a new ID and a new ' +
-  'address if Go servers are or were members; see ' +
+  'address if a Go server could still run, even a removed one; see ' +
   'docs/operations/disaster-recovery.md#give-a-raft-node-a-new-id';
 
 export { asError };

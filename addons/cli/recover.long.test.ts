@@ -228,7 +228,7 @@ describe('quorate recover', () => {
     const servers = NAMES.map((id) => ({ id, address: peers[id] }));
     await writeData('a', servers, '0123456789abcdef');
     expect(await run('a', ['--yes'])).toMatch(
-      /^0: .*do: if .*ever had Go servers, start this server at a new address/s,
+      /^0: .*do: if .*removed Go server, start this server at a new address/s,
     );
   });
 

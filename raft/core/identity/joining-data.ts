@@ -156,7 +156,7 @@ export function unknownDataReason(
     `expected an empty server, found entries up to ${lastLog} and no cluster ID to verify ` +
     'their origin. If a leader change interrupted its join, nothing is lost. Stop that server, ' +
     'move its data aside, and start it empty under a new ID. Also give it a new address if Go ' +
-    'servers are or were involved'
+    'servers could still run'
   );
 }
 
