@@ -13,6 +13,7 @@ import { WAITING } from '../empty-status.ts';
 import {
   type ClusterIdentity,
   isForeign,
+  ownStatusIn,
   type QueriedServer,
   type StatusResponse,
   type StatusResponses,
@@ -175,6 +176,24 @@ function findQueryResult(survey: StatusResponses, member: Server): QueriedServer
   );
 }
 
+/** Returns the response of a member that runs at another's address, and so is not down. */
+function responseElsewhere(
+  { identity, servers }: StatusResponses,
+  id: ServerID,
+): StatusResponse | null {
+  const found = servers.find(
+    ({ response }) =>
+      idIn(response) === id &&
+      (response.kind !== 'status' ||
+        (response.status.hasData && !isForeign(identity, response.status))),
+  );
+  if (found === undefined) return null;
+  if (ownStatusIn(identity, found) !== null) return found.response;
+  // Without a cluster ID, it may be a namesake from another cluster.
+  const error = `a server with its ID responds at ${found.address} instead`;
+  return { kind: 'unreachable', error, isPortClosed: false };
+}
+
 /** Returns the roll call that has found the most voters, since each server has its own seeds. */
 function rollCallOf(statuses: readonly AdminStatus[]): RollCallView | null {
   const all = statuses.flatMap((reporter) =>
@@ -194,7 +213,8 @@ function locate(survey: StatusResponses, member: Server, rollCall: RollCallView 
       survey.servers.find(isThere) ?? survey.servers.find((one) => one.address === address);
     return { id, address, response: queried?.response ?? NOT_QUERIED };
   }
-  const response = findQueryResult(survey, member)?.response ?? NOT_QUERIED;
+  const listed = findQueryResult(survey, member)?.response ?? NOT_QUERIED;
+  const response = (listed.kind === 'unreachable' && responseElsewhere(survey, id)) || listed;
   const successor = rollCall?.found.find((one) => one.id !== id && one.id === idIn(response));
   if (successor?.address !== address) return { id, address, response };
   // That is not this member under a wrong ID, and says no more about it than a closed port.

@@ -109,3 +109,12 @@ it('names both addresses of a moved member that the leader cannot reach', () => 
   expect(text).toContain('members add 10.0.0.1:7400 c new-c:7400');
   expect(text).not.toContain('voters-moved');
 });
+
+it.each([
+  ['the cluster ID', {}, 'AT RISK', 'follower'],
+  ['no cluster ID', { clusterID: '' }, 'UNKNOWN', 'UNREACHABLE'],
+])("does not call a member with %s down that runs at another's address", (_, ids, health, role) => {
+  const changes = { all: { ...NODES, ...ids }, b: CONNECTION_REFUSED, c: { id: 'b' } };
+  const diagnosis = diagnoseCluster(clusterFixture(changes));
+  expect([diagnosis.health, diagnosis.servers[1]?.role]).toEqual([health, role]);
+});

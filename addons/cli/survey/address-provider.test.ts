@@ -63,3 +63,13 @@ it('does not take a copy for its stopped member, or let it remove that member', 
   await expect(sim.call(copy, () => copy.cluster.leave(5000))).rejects.toThrow();
   expect(a.members).toEqual(['a', 'b', 'c']);
 });
+
+it('calls a member down only if its port is closed where the provider has it', async () => {
+  const { sim, a, b, c, cli } = await provided(STALE);
+  sim.cut([c], [a, b]);
+  await sim.run(5000);
+  expect(await cli.status(c.address)).toMatch(/^UNKNOWN/);
+  expect(await cli.status(a.address)).toMatch(/^AT RISK\nserver-unreachable c/);
+  b.host.crash('kill');
+  expect(await cli.status(a.address)).toContain('\nserver-down b');
+});
