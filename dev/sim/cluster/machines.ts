@@ -1,5 +1,5 @@
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
-import { KNOWN_SERVERS } from '../../../raft/core/identity/known-servers.ts';
+import { KNOWN_SERVERS, type KnownServers } from '../../../raft/core/identity/known-servers.ts';
 import { parseRecord } from '../../../raft/ports/stable.ts';
 import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import type { CrashKind } from '../../../testing/sim/disk/disk.ts';
@@ -12,10 +12,15 @@ import type { RunningServer } from './scripted-cluster.ts';
 /** A machine that runs a server. Its `id` is the machine's name; see {@link Machines.idOf}. */
 export type Host = SimNode<RunningServer>;
 
-/** True if a server guards moves from its start, however late it calls `serveCluster`. */
-export function hasStoredGuard({ stableDisk }: SimNode): boolean {
+/** Returns what a server has stored about the others. */
+export function knownServersOf({ stableDisk }: SimNode): KnownServers | null {
   const stored = stableDisk.visible.bytes(KNOWN_SERVERS.name);
-  return stored !== null && parseRecord(KNOWN_SERVERS, stored)?.guardsMoves === true;
+  return stored && parseRecord(KNOWN_SERVERS, stored);
+}
+
+/** True if a server guards moves from its start, however late it calls `serveCluster`. */
+export function hasStoredGuard(host: SimNode): boolean {
+  return knownServersOf(host)?.guardsMoves === true;
 }
 
 /** A machine, and its next address. */

@@ -1,11 +1,17 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../internal/random.ts';
+import { Configuration } from '../../../raft/configuration.ts';
+import { newWorld } from '../../../testing/sim/world/world.ts';
+import { AddressBook } from './address-book.ts';
 import { CallHistory } from './call-history.ts';
 import { clustersApart } from './clusters-apart.ts';
 import { GoneVoters } from './gone-voters.ts';
 import { startImported } from './imported-server.ts';
 import { plainMajority } from './plain-majority.ts';
 import { runCluster } from './run.ts';
-import { ScriptedCluster } from './scripted-cluster.ts';
+import { RunningServer, ScriptedCluster } from './scripted-cluster.ts';
+import { Site } from './site.ts';
+import { drawPlans } from './site-plan.ts';
 
 it('violates no invariant under random faults', async () => {
   const seen = new Set<string>();
@@ -82,6 +88,41 @@ it.each([
   await sim.run(2000);
   expect([...problems].slice(0, 1)).toEqual(found);
 });
+
+it.each([true, false])(
+  'undoes a move that nobody vouches for, if on call: %s',
+  async (isOnCall) => {
+    const [drawn] = drawPlans(seededRandom(1));
+    const plan = { ...drawn, nodes: 2, origin: 'init', hasNonvoter: false } as const;
+    const site: Site = new Site(plan, seededRandom(1), {
+      addresses: new AddressBook(),
+      newWorld: (profile) => ({
+        ...newWorld({ seed: 1, profile, rules: [], traceLines: 0 }),
+        site: 'sim',
+      }),
+      async program(host, process) {
+        // Only b has the cluster ID, and has stored its own move.
+        const [clusterID, address] =
+          host.id === 'b' ? ['0123456789abcdef', 'sim:new-b'] : ['', 'sim:b'];
+        const members = new Configuration([
+          { id: 'a', address: 'sim:a' },
+          { id: 'b', address },
+        ]);
+        const server = await RunningServer.start(host, process, {
+          imports: { members, clusterID },
+        });
+        void server.cluster.join(() => site.hosts.nodes.map((one) => one.address)).error();
+        return server;
+      },
+    });
+    for (const host of site.hosts.nodes) host.address = `sim:new-${host.id}`;
+    site.operator.isOnCall = isOnCall;
+    site.operator.start();
+    site.hosts.start();
+    site.hosts.endFaults();
+    expect(await site.hosts.until(() => site.hasAgreed(), 40_000)).toBe(isOnCall);
+  },
+);
 
 it('excuses a voter that was named as gone from one election and its move', () => {
   const gone = new GoneVoters();

@@ -2,7 +2,7 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import type { CrashKind } from '../../../../testing/sim/disk/disk.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
-import type { Host } from '../machines.ts';
+import { type Host, knownServersOf } from '../machines.ts';
 import type { Deployment } from './deployment.ts';
 import type { Ledger } from './ledger.ts';
 import { addNode, removeNode } from './runbooks.ts';
@@ -10,7 +10,7 @@ import { addNode, removeNode } from './runbooks.ts';
 const ELECTION_MS = 8000;
 
 /** Where a fault strikes. */
-export interface Target {
+interface Target {
   readonly deployment: Deployment;
   readonly ledger: Ledger;
   readonly random: Random;
@@ -36,10 +36,16 @@ function lose({ deployment, host, spared, random }: Target): boolean {
   return host !== spared;
 }
 
-/** Beside Go, a server that loses its data must not keep its ID. */
-function empty({ deployment, host, spared, random }: Target): boolean {
+/** The manual lets an emptied server keep its ID only if every other server recognizes the loss. */
+function mayKeepID(target: Target): boolean {
+  const knowsIt = (other: Host) => knownServersOf(other)?.voters.includes(target.host.id);
+  return !target.deployment.plan.hasGoServer && othersOf(target).every(knowsIt);
+}
+
+function empty(target: Target): boolean {
+  const { deployment, host, spared, random } = target;
   if (host === spared) return false;
-  if (deployment.plan.hasGoServer || random.next() < 0.4) {
+  if (!mayKeepID(target) || random.next() < 0.3) {
     deployment.lose(host);
     deployment.provision(host.address, !deployment.plan.hasGoServer && random.next() < 0.5);
   } else {

@@ -17,6 +17,8 @@ export interface DiagnosisPlan extends SitePlan {
   readonly hasFiniteDisks: boolean;
   /** True if no client writes, except to test what `status` says. */
   readonly isIdle: boolean;
+  /** True if the operator does not begin with the first line of a finding's advice. */
+  readonly isHasty: boolean;
   readonly faults: number;
 }
 
@@ -58,6 +60,7 @@ export function drawDiagnosisPlan(random: Random): DiagnosisPlan {
     hasFiniteDisks: chance(0.3),
     isIdle: chance(0.4),
     faults: oneOf(random, [0, 1, 1, 2, 2, 2, 3, 3, 3, 4]),
+    isHasty: chance(0.4),
   };
 }
 

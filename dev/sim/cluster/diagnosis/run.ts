@@ -8,10 +8,10 @@ import type { Discrepancy } from '../../replica/diagnosis/verify.ts';
 import { buildRunResult, type RunOptions, type RunResult } from '../../replica/run-result.ts';
 import type { Host } from '../machines.ts';
 import { diagnose } from '../status.ts';
-import { Operator } from './advice.ts';
 import { Deployment } from './deployment.ts';
 import { ABSENCE, FAULTS } from './faults.ts';
 import { Ledger, PROMPT_MS } from './ledger.ts';
+import { Operator } from './operator.ts';
 import { drawDiagnosisPlan, traitsOf } from './plan.ts';
 import { addNode, restartAndReconnect } from './runbooks.ts';
 import {
