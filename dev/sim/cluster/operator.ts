@@ -98,6 +98,7 @@ export class ClusterOperator {
     const { clusterID, term, configurationIndex, rollCall, members, unfound } = status;
     // The server may have moved meanwhile, and a server of another cluster may have answered.
     if (!this.isOnCall || !this.#machines.served.some((host) => host.address === address)) return;
+    await this.#undoMove(status);
     if (rollCall?.hasMajority) return this.#nameGone(address, clusterID, rollCall.missing);
     if (await this.#removeAbsent(address, status)) return;
     if (await this.#makeFirstChange(address, status)) return;
@@ -171,14 +172,13 @@ export class ClusterOperator {
   }
 
   /** Follows the finding about a member that refuses its leader: a transfer, or else a reset. */
-  async #endRefusal(status: AdminStatus): Promise<void> {
-    const { id, rejectedPeers } = status;
+  async #endRefusal({ id, rejectedPeers }: AdminStatus): Promise<void> {
     const machines = this.#machines;
     const { world, faultsHaveEnded } = machines.hosts;
     const leader = machines.served.find(
       (host) => host.isLeader && rejectedPeers.some(({ address }) => address === host.address),
     );
-    if (leader === undefined) return this.#undoMove(status);
+    if (leader === undefined) return;
     const { findings, clusterID, term, configurationIndex } = await diagnose(world, leader.address);
     const finding = findings.find((one) => one.id === id && REFUSALS.includes(one.code));
     if (finding === undefined) return;

@@ -153,28 +153,36 @@ class NodeDiagnosisRun {
     const deployment = this.#deployment;
     const ledger = this.#ledger;
     const wasWritable = await ledger.canWrite(PROMPT_MS);
-    const ask = async (host: Host): Promise<Report> => ({
-      host,
-      diagnosis: await diagnose(deployment.world, host.address, deployment.terminalFor(host)),
-    });
-    const reports = await deployment.settle(Promise.all(deployment.running.map(ask)));
-    if (reports instanceof Error) throw reports;
-    for (const { host, diagnosis } of reports) {
-      deployment.count(diagnosis.health);
-      deployment.note(`status against ${host.id}: ${describeDiagnosis(diagnosis)}`);
-    }
+    const reports = await this.#finish(
+      Promise.all(deployment.running.map((one) => this.#ask(one))),
+    );
     const isWritable = await ledger.canWrite(PROMPT_MS);
     for (const report of reports) {
-      const { diagnosis } = report;
-      if (!isWritable) this.#failOn(report, await checkWhileUnwritable(ledger, diagnosis));
-      else if (wasWritable) {
-        const discrepancy = checkWhileWritable(diagnosis);
-        if (discrepancy === null) continue;
-        if (isOutOfTouch(deployment, report.host, diagnosis)) deployment.count('DOWN out of touch');
-        else this.#failOn(report, discrepancy);
+      const { host, diagnosis } = report;
+      if (!isWritable) {
+        const askAgain = async () => (await this.#finish(this.#ask(host))).diagnosis;
+        this.#failOn(report, await checkWhileUnwritable(ledger, diagnosis, askAgain));
       }
+      const discrepancy = wasWritable && isWritable ? checkWhileWritable(diagnosis) : null;
+      if (discrepancy === null) continue;
+      if (isOutOfTouch(deployment, host, diagnosis)) deployment.count('DOWN out of touch');
+      else this.#failOn(report, discrepancy);
     }
     return reports;
+  }
+
+  async #ask(host: Host): Promise<Report> {
+    const deployment = this.#deployment;
+    const diagnosis = await diagnose(deployment.world, host.address, deployment.terminalFor(host));
+    deployment.count(diagnosis.health);
+    deployment.note(`status against ${host.id}: ${describeDiagnosis(diagnosis)}`);
+    return { host, diagnosis };
+  }
+
+  async #finish<T>(pending: Promise<T>): Promise<T> {
+    const result = await this.#deployment.settle(pending);
+    if (result instanceof Error) throw result;
+    return result;
   }
 
   #failOn(report: Report | undefined, discrepancy: Discrepancy | null): void {

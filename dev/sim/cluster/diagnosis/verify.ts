@@ -45,12 +45,15 @@ export function checkWhileWritable({ health, findings }: Diagnosis): Discrepancy
     : null;
 }
 
-/** Checks a diagnosis after which no write has succeeded promptly. */
+/** Checks a diagnosis after which no write has succeeded promptly. The outage may have just begun. */
 export async function checkWhileUnwritable(
   ledger: Ledger,
-  { health }: Diagnosis,
+  diagnosis: Diagnosis,
+  askAgain: () => Promise<Diagnosis>,
 ): Promise<Discrepancy | null> {
-  if (health === 'DOWN' || health === 'UNKNOWN' || (await ledger.canWrite(WRITE_MS))) return null;
+  const isRefuted = async ({ health }: Diagnosis): Promise<boolean> =>
+    health !== 'DOWN' && health !== 'UNKNOWN' && !(await ledger.canWrite(WRITE_MS));
+  if (!(await isRefuted(diagnosis)) || !(await isRefuted(await askAgain()))) return null;
   return ['writes-work', 'no write succeeds'];
 }
 
