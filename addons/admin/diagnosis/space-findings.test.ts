@@ -35,6 +35,12 @@ it.each<[string, StatusOverrides, string, HealthCheckOverrides?]>([
     },
   ],
   [
+    'a full follower that has restarted, without advice to wait for its replay',
+    { c: { ...FULL, fsmIndex: 1 } },
+    'AT RISK no-space:c',
+    { c: { replayIndex: LAST, isApplying: true } },
+  ],
+  [
     'the failing snapshots that have filled a disk',
     { c: { ...FULL, snapshotFailure: { ...UNFIT, code: 'ERR_SNAPSHOT' } } },
     'AT RISK no-space:c snapshots-failing:c',

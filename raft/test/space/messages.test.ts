@@ -1,6 +1,6 @@
 /** A server blames only what it knows. */
 import { expect, it } from 'vitest';
-import { Sized, SizedFSM } from '../../../dev/fixtures/small-disk.ts';
+import { Sized, SizedFSM, sizedCommand } from '../../../dev/fixtures/small-disk.ts';
 import { KIB, MIB, startOnDisks } from '../../../dev/fixtures/small-disk-cluster.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 
@@ -34,4 +34,25 @@ it('does not blame the space for entries that wait for the first measurement', a
   const declined = () => follower.lines.find((line) => line.includes('declining entries'));
   await time.until(() => declined() !== undefined);
   expect(declined()).toContain('until the free disk space has been measured');
+});
+
+it('reports a follower that cannot store the entries on which the commit depends', async () => {
+  const config = { heartbeatTimeout: 500, electionTimeout: 500, leaderLeaseTimeout: 500 };
+  const { nodes, leader, others, diskOf, time } = await startOnDisks([MIB, MIB], config);
+  const [follower] = others;
+  if (follower === undefined) throw new Error('there is no follower');
+  await time.result(follower.stop());
+  for (let sent = 0; sent < 40; sent += 1) {
+    void leader.raft.apply(sizedCommand(Sized.Rewrite, 8 * KIB)).error();
+  }
+  await time.until(() => !leader.isLeader);
+  const disk = diskOf(follower);
+  disk.otherBytes = disk.freeBytes - 200 * KIB;
+  follower.prepareRestart(new SizedFSM());
+  nodes.connect();
+  await time.result(follower.start());
+  await time.until(() => follower.raft.status().missingDiskBytes > 0);
+  disk.otherBytes = 0;
+  await time.until(() => follower.raft.status().fsmIndex > 40);
+  expect(follower.raft.status().missingDiskBytes).toBe(0);
 });
