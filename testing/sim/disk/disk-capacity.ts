@@ -22,13 +22,15 @@ function sizeOf(log: Log | undefined): number {
   return log === undefined ? 0 : RECORD_BYTES + (log.data?.length ?? 0);
 }
 
-/** The size of a small disk. A model store uses it as LMDB does: its file never shrinks. */
+/** The size of a small disk. A model store uses it as LMDB does: its file keeps its free pages. */
 export class DiskCapacity {
   totalBytes: number;
   /** The space that other programs use. */
   otherBytes = 0;
   /** A WAL pads a write with up to this much, which is not scaled down with the disk, so it is free. */
   paddingBytes = 0;
+  /** False where a model store cannot replace its file. */
+  canShrink = true;
   /** How often the log store has measured the disk. */
   measurements = 0;
   /** See {@link takeAtOnce}. */
@@ -36,6 +38,7 @@ export class DiskCapacity {
   readonly #contents: Contents;
   readonly #overflowed: (missingBytes: number) => void;
   #storeFileBytes = 0;
+  #copyBytes = 0;
 
   /** @param overflowed called for a write that a real disk would fail with ENOSPC */
   constructor(totalBytes: number, contents: Contents, overflowed: (missingBytes: number) => void) {
@@ -45,13 +48,13 @@ export class DiskCapacity {
   }
 
   get freeBytes(): number {
-    const usedBytes = this.#contents.files.sizeBytes + this.#storeFileBytes;
+    const usedBytes = this.#contents.files.sizeBytes + this.#storeFileBytes + this.#copyBytes;
     return this.totalBytes - this.otherBytes - usedBytes;
   }
 
   /** The disk as a model store sees it. */
   get space(): LogSpace {
-    const reusableBytes = Math.max(0, this.#storeFileBytes - this.#logBytes());
+    const reusableBytes = Math.max(0, this.#storeFileBytes - this.logBytes);
     return { ...this.measure(), reusableBytes };
   }
 
@@ -79,8 +82,20 @@ export class DiskCapacity {
 
   /** Call this after a model store has stored entries. */
   stored(): void {
-    this.#storeFileBytes = Math.max(this.#storeFileBytes, this.#logBytes());
+    this.#storeFileBytes = Math.max(this.#storeFileBytes, this.logBytes);
     this.check();
+  }
+
+  /** Takes the space for a compact copy of a model store's file. */
+  beginCopy(): void {
+    this.#copyBytes = this.logBytes;
+    this.check();
+  }
+
+  /** Replaces the file with its copy, or deletes the copy. */
+  endCopy(isUsed: boolean): void {
+    if (isUsed) this.#storeFileBytes = this.#copyBytes;
+    this.#copyBytes = 0;
   }
 
   measure(): DiskSpace {
@@ -95,7 +110,8 @@ export class DiskCapacity {
     return this.space;
   }
 
-  #logBytes(): number {
+  /** The size of a model store's entries. */
+  get logBytes(): number {
     const { visible } = this.#contents;
     let bytes = 0;
     for (let i = visible.firstIndex; i <= visible.lastIndex; i += 1) {

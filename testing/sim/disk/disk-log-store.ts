@@ -10,6 +10,7 @@ import type {
 import type { AtomicStableStore, StableStore, StableWrite } from '../../../raft/ports/stable.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import type { SimDisk } from './disk.ts';
+import { ModelShrinker } from './model-shrinker.ts';
 
 /** Returns a frozen copy of an entry. */
 export function freezeLog({ index, term, type, data, extensions, appendedAt }: Log): Log {
@@ -40,7 +41,8 @@ export class DiskStore implements LogStore, StableStore {
     this.#readDelayMs = readDelayMs;
     const { capacity } = disk;
     if (capacity === null) return;
-    const measure = () => ({ ...capacity.measureLog(), keepsFreePages: true });
+    const shrinker = new ModelShrinker(disk, capacity, process);
+    const measure = () => ({ ...capacity.measureLog(), keepsFreePages: true, ...shrinker.offer() });
     this.measureSpace = async () => this.read(measure);
   }
 

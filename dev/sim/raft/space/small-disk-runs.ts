@@ -14,8 +14,9 @@ import type { SpacePlan } from './space-plan.ts';
 /** Fraction of the otherwise ordinary runs that have small disks. */
 const SMALL_DISK_FRACTION = 0.05;
 const UNEVEN_FRACTION = 0.15;
+const SHRINKING_FRACTION = 0.8;
 /** Every size is divided by this, to keep a run cheap. */
-const SCALE = 128;
+export const SCALE = 128;
 const MIB = 2 ** 20 / SCALE;
 /** A state that grows takes about this long to fill the larger disks. */
 const DURATION_MS = { rewrites: 3000, grows: 6000 };
@@ -28,7 +29,7 @@ function scaledLimits(): NodeLimits {
   return { ...NODE_LIMITS, ...scaled };
 }
 
-function drawPlan(random: Random, hasDatabases: boolean): SpacePlan {
+function drawPlan(random: Random, hasDatabases: boolean, canShrink: boolean): SpacePlan {
   return {
     load: oneOf(random, ['rewrites', 'grows', 'grows'] as const),
     crowded: oneOf(random, ['none', 'none', 'one', 'all'] as const),
@@ -38,6 +39,7 @@ function drawPlan(random: Random, hasDatabases: boolean): SpacePlan {
     maxLogBytes: oneOf(random, [256, 256, 16]) * MIB,
     isUneven: random.next() < UNEVEN_FRACTION,
     hasDatabases,
+    canShrink,
   };
 }
 
@@ -71,7 +73,8 @@ export function hasSmallDisks(seed: number): boolean {
 export function smallDiskRun(seed: number, fixed: Partial<SpacePlan> = {}): SimulationOptions {
   const random = randomStreams(seed)('small disk run');
   const durableShare = drawDurableShare(seed);
-  const space = { ...drawPlan(random, durableShare > 0), ...fixed };
+  const canShrink = randomStreams(seed)('can shrink').next() < SHRINKING_FRACTION;
+  const space = { ...drawPlan(random, durableShare > 0, canShrink), ...fixed };
   return {
     seed,
     durationMs: DURATION_MS[space.load],

@@ -1,5 +1,7 @@
 import type { Random } from '../../../../internal/random.ts';
+import { type Server, votersOf } from '../../../../raft/configuration.ts';
 import type { NodeDependencies } from '../../../../raft/runtime/shared/node-dependencies.ts';
+import { isVoter } from '../../../../testing/sim/checker/reference-rules.ts';
 import type { DiskCapacity } from '../../../../testing/sim/disk/disk-capacity.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
@@ -7,6 +9,7 @@ import type { Calls } from '../clients/calls.ts';
 import { isBacklogTooLarge, type NextEntry, type SnapshotSize } from './backlog.ts';
 import { BulkClients, isDeletion } from './bulk-clients.ts';
 import { runOtherProgram } from './other-program.ts';
+import { SpaceOperator } from './space-operator.ts';
 import type { SpacePlan } from './space-plan.ts';
 
 const RETRY_MS = 20;
@@ -28,6 +31,7 @@ export class SmallDisks {
   readonly #plan: SpacePlan;
   readonly #random: Random;
   readonly #clients: BulkClients;
+  readonly #operator: SpaceOperator;
   readonly #sent = new Map<string, SnapshotSize>();
 
   constructor(cluster: SupervisedCluster, calls: Calls, plan: SpacePlan) {
@@ -36,6 +40,7 @@ export class SmallDisks {
     this.#plan = plan;
     this.#random = cluster.world.randomFor('small disks');
     this.#clients = new BulkClients(cluster, calls, plan);
+    this.#operator = new SpaceOperator(cluster);
     cluster.world.checker.watch({
       requestSent: ({ id }, request) => {
         if (request.kind !== 'InstallSnapshotRequest') return;
@@ -64,6 +69,7 @@ export class SmallDisks {
     for (const capacity of segmentBytes > 0 ? this.#capacities() : []) {
       capacity.paddingBytes = PAGE_BYTES + segmentBytes / 8;
     }
+    for (const capacity of this.#capacities()) capacity.canShrink = this.#plan.canShrink;
     const all = this.#cluster.nodes;
     const one = oneOf(this.#random, all);
     if (this.#plan.isUneven && one?.disk.capacity) one.disk.capacity.totalBytes /= 2;
@@ -97,10 +103,14 @@ export class SmallDisks {
     const expectUnlessStranded = async (next: NextEntry, what: string, attempt: Attempt) => {
       if (await succeeds(attempt)) return;
       if (this.#restartAfterFailedSync() && (await succeeds(attempt))) return;
-      const mayLag = !areAlike || this.#capacities().some(({ otherBytes }) => otherBytes > 0);
-      if (mayLag && isBacklogTooLarge(this.#cluster, this.#sent, next)) {
-        this.#cluster.world.checker.facts.exemptions.add('backlog-too-large');
-      } else this.#violated('liveness-on-small-disks', what);
+      const isCrowded = this.#capacities().some(({ otherBytes }) => otherBytes > 0);
+      const mayLag = !areAlike || isCrowded || this.#hasVoterLeft();
+      if (!mayLag || !isBacklogTooLarge(this.#cluster, this.#sent, next)) {
+        return this.#violated('liveness-on-small-disks', what);
+      }
+      this.#cluster.world.checker.facts.exemptions.add('backlog-too-large');
+      while (this.#operator.followStatus()) if (await succeeds(attempt)) return;
+      this.#violated('liveness-on-small-disks', `${what}, even with the advice of status`);
     };
     await expectUnlessStranded('no-op', 'no read succeeded on full disks', (done) =>
       this.#read(done),
@@ -119,14 +129,31 @@ export class SmallDisks {
     await expect('writes did not resume', (done) => this.#clients.probe(done));
   }
 
-  /** Adds space where `status` says that `retain` keeps a server full. Returns true if it did. */
-  enlargeForRetain(): boolean {
-    const capacities = this.#cluster.nodes.flatMap(({ raft, disk }) => {
-      const { missingDiskBytes = 0, retainedSnapshotBytes = 0 } = raft?.status() ?? {};
-      return missingDiskBytes > 0 && retainedSnapshotBytes > 0 ? (disk.capacity ?? []) : [];
-    });
-    for (const capacity of capacities) capacity.totalBytes *= ENLARGEMENT;
-    return capacities.length > 0;
+  /** Adds space where `status` says that deletions cannot free it all. Returns true if it did. */
+  enlargeForKeptSpace(): boolean {
+    return this.#operator.followStatus((_, advice) =>
+      /lower the retain|cannot shrink/.test(advice),
+    );
+  }
+
+  /** Adds space if `status` says that this server is full. Returns true if it did. */
+  enlargeIfFull(serverID: string): boolean {
+    return this.#operator.followStatus((id) => id === serverID);
+  }
+
+  /** True if the majority may now need a follower that it could leave behind before. */
+  #hasVoterLeft(): boolean {
+    const { nodes, world } = this.#cluster;
+    const { facts } = world.checker;
+    const latest = this.#cluster.newestLeader()?.raft?.getConfiguration().configuration();
+    if (latest === undefined) return false;
+    const hasLeft = ({ id }: Server): boolean =>
+      !isVoter(latest, id) || !nodes.some((node) => node.id === id && !node.isLost);
+    for (let index = 1; index <= facts.committedUpTo; index += 1) {
+      const configuration = facts.committedConfiguration(index);
+      if (configuration !== undefined && votersOf(configuration).some(hasLeft)) return true;
+    }
+    return false;
   }
 
   /** Restarts each server that does not use its newest snapshot, as the manual advises. */
