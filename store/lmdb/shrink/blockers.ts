@@ -27,6 +27,8 @@ export async function findBlocker(
   if (file.nlink > 1) return `${DATA_FILE} has another hard link`;
   // A CLI that runs as root must not leave files that the server's user cannot open or delete.
   if (file.uid !== process.geteuid?.()) return `${DATA_FILE} belongs to another user`;
-  const fits = disk.freeBytes - usedBytes >= FLOOR.vote * reserveOf(disk);
+  // XFS can allocate as much again beyond the end of a growing file, and takes it back when needed.
+  const preallocatedBytes = Math.max(0, 512 * file.blocks - file.size);
+  const fits = disk.freeBytes + preallocatedBytes - usedBytes >= FLOOR.vote * reserveOf(disk);
   return fits ? null : 'a copy of its entries does not fit';
 }

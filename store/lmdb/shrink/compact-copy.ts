@@ -144,6 +144,8 @@ export async function replaceByCopy(
     if (outcome === undefined) await written.then(() => write(finish));
   } finally {
     await copy.removeUnused().finally(() => original.close());
+    // Otherwise btrfs reports the space up to 30 seconds later, and commands are refused meanwhile.
+    await syncDirectory(environment.path).catch(() => {});
   }
   if (outcome) throw outcome;
 }
