@@ -351,6 +351,26 @@ function unlistedBeside(servers: readonly ServerView[], survey: StatusResponses)
   return [...latest.values()].filter((sender) => !isCovered(sender));
 }
 
+/**
+ * Returns the non-members that respond at a member's address, and know a member from a newer log.
+ * Without a cluster ID, nothing shows whether they have joined this cluster or belong to another.
+ */
+function newerStrangers(survey: StatusResponses, reference: AdminStatus | null): LeaderInfo[] {
+  if (reference === null) return [];
+  const own = statusesOf(survey);
+  const isMember = ({ id, address }: Server): boolean =>
+    reference.members.some((one) => one.id === id && one.address === address);
+  return survey.servers.flatMap(({ response }) => {
+    const status = statusIn(response);
+    if (status === null || own.includes(status) || isForeign(survey.identity, status)) return [];
+    const { id, address, members } = status;
+    const isListed = reference.members.some((one) => one.id === id);
+    return !isListed && byNewestLog(status, reference) < 0 && members.some(isMember)
+      ? { id, address }
+      : [];
+  });
+}
+
 /** True if enough voters are running for a quorum, but only with some whose disks are stalled. */
 export function isQuorumStalled({ servers, counts }: ClusterView): boolean {
   const stalled = servers.filter((one) => one.isVoter && one.isWorking && one.status?.diskStall);
@@ -377,7 +397,10 @@ export function buildClusterView(survey: StatusResponses): ClusterView {
   const leaderID = claim?.role === 'Leader' ? claim.id : claim?.leader;
   const leader = (canCommit && servers.find(({ id }) => id === leaderID)) || null;
   const counts = { voters: voters.length, working: working.length, hasLeader: leader !== null };
-  const unlisted = leader === null ? unlistedBeside(servers, survey) : [];
+  const unlisted =
+    leader === null
+      ? [...unlistedBeside(servers, survey), ...newerStrangers({ ...survey, identity }, reference)]
+      : [];
   const { timeMs } = survey;
   return { timeMs, clusterID, reference, leader, servers, counts, rollCall, unlisted };
 }

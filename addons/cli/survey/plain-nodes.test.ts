@@ -2,6 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { simulatedCLI } from '../../../dev/fixtures/admin/simulated-cli.ts';
 import { aliasOf } from '../../../dev/sim/cluster/aliases.ts';
 import { ScriptedCluster, type ServerOptions } from '../../../dev/sim/cluster/scripted-cluster.ts';
+import { Configuration } from '../../../index.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 
 const PLAIN = { serves: 'admin' } as const;
 
@@ -67,3 +69,45 @@ it('finds a broken link to a Go follower, without which no next leader is electe
   sim.cut(followers.slice(0, 1), followers.slice(1));
   expect(await cli.status('sim:a')).toMatch(/^AT RISK\nlink-broken /);
 });
+
+it('advises the removal of a lost member whose name leads to another member', async () => {
+  const { sim, a, followers, cli } = await form({ b: PLAIN, c: PLAIN }, aliasOf);
+  for (const { host } of followers.slice(1)) sim.hosts.lose(host, 'kill');
+  const d = await sim.start('d', PLAIN, (host) => {
+    host.address = 'sim:c';
+  });
+  await sim.call(a, () => a.raft.addVoter(d.id, d.address));
+  await sim.run(4000);
+  expect(await cli.status(a.address)).toMatch(/\nserver-id-mismatch c: .*members remove \S+ c`/);
+});
+
+it.each([
+  ['a common member', 'sim:c', /^UNKNOWN\nserver-unlisted d: .*status sim:a`/],
+  ['no common member', 'sim:elsewhere', /^(?!.*server-unlisted)/s],
+])(
+  "judges a newer server at a member's address, without cluster IDs, by %s",
+  async (_, listed, expected) => {
+    const sim = new ScriptedCluster();
+    const imports = (addresses: Record<string, string>) => ({
+      members: new Configuration(
+        Object.entries(addresses).map(([id, address]) => ({ id, address })),
+      ),
+      clusterID: '',
+    });
+    // The absent z keeps the cluster from getting an ID.
+    const current = imports({ d: 'sim:a', c: listed, z: 'sim:z' });
+    const stale = imports({ a: 'sim:a', b: 'sim:b', c: 'sim:c' });
+    const place = (address: string) => (host: SimNode) => {
+      host.address = address;
+    };
+    const c = await sim.start('c', { ...PLAIN, imports: current }, place(listed));
+    const d = await sim.start('d', { ...PLAIN, imports: current }, place('sim:a'));
+    await sim.until(() => c.host.isLeader || d.host.isLeader);
+    await sim.run(500);
+    c.host.crash('kill');
+    const b = await sim.start('b', { ...PLAIN, imports: stale });
+    sim.cut([b], [d]);
+    await sim.run(2000);
+    expect(await simulatedCLI(sim).status(b.address)).toMatch(expected);
+  },
+);
