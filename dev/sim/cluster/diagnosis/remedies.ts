@@ -205,7 +205,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^otherwise, reset (\S+),.*--accept-data-loss (\S+)/s, forceReset],
   [/^ONLY if (?:(\S+) is|they are) permanently lost.*#recovering-from-quorum/, recoverAny],
   [/#recover-with-go-servers/, recoverBesideGo],
-  [/^enlarge the disk of (\S+),/, addSpace],
+  [/^(?:or )?enlarge the disk of (\S+),/, addSpace],
   [
     /^try a write.*#the-disk-is-full/,
     (scene) => onAll(addSpace)(scene, ...votersOf(scene).map(({ id }) => id)),
@@ -219,7 +219,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^(A Raft node that lost|the intact voters must|a large state takes)/, nothing],
   [/^if this persists, read their logs/, nothing],
   // No run meets such a condition.
-  [/^if (a reset left|it was removed|the disk of)|^or lower the retain/, nothing],
+  [/^if (a reset left|it was removed|the disk of)|^or (lower the retain|free the)/, nothing],
   [/^(otherwise, )?both clusters|lists none of the other voters|#all-data-is-gone/, nothing],
 ];
 

@@ -73,6 +73,12 @@ class NodeDiagnosisRun {
     const programs = hosts.map((host) => `${host.id}: ${deployment.settingsOf(host).serves}`);
     deployment.note(`fault 0: ${programs.join(', ')}; ${JSON.stringify(plan)}`);
     const late = plan.hasLateVoter ? oneOf(random, hosts.slice(1, plan.nodes)) : undefined;
+    const { go } = deployment.site.machines;
+    // A migration usually begins under a Go leader.
+    if (go !== null && go !== late) {
+      go.start();
+      await deployment.wait(randomInteger(random, 0, 1000));
+    }
     for (const host of hosts) if (host !== late) host.start();
     if (plan.origin === 'init') {
       await deployment.until(() => hosts.every(({ running }) => running !== null), FORM_MS);
