@@ -8,6 +8,8 @@ import { Configuration } from '../../../index.ts';
 import { adviceText } from '../../admin/diagnosis/advice.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';
 import { STATUS } from '../../admin/requests/status.ts';
+import { findRecoveryBlocker } from '../recovery-checks.ts';
+import { queryFormerMembers } from './former-members.ts';
 import { type SurveyClient, takeSurvey } from './take-survey.ts';
 
 const CLUSTER = '0123456789abcdef';
@@ -130,7 +132,8 @@ it("warns before it advises a reset of another cluster's server", async () => {
   ]);
 });
 
-it('advises a transfer if a late founder spells the members differently', async () => {
+/** Lets the founder c, which spells the members differently, start once d has joined and leads. */
+async function startFounderLate() {
   const sim = new ScriptedCluster();
   const found = async (id: string, spell = (address: string) => address) => {
     const server = await sim.start(id, PLAIN);
@@ -148,12 +151,34 @@ it('advises a transfer if a late founder spells the members differently', async 
   const c = await sim.restart(old);
   await sim.run(10_000);
   const cli = simulatedCLI(sim);
+  return { sim, a, b, c, d, cli };
+}
+
+it('advises a transfer if a late founder spells the members differently', async () => {
+  const { sim, a, c, d, cli } = await startFounderLate();
   for (const { address } of [c, d]) {
     expect(await cli.status(address)).toMatch(/\nmember-without-id c: .*transfer sim:d a`/);
   }
   await sim.call(d, () => d.raft.leadershipTransferToServer(a.id, a.address));
   await sim.run(2000);
   expect(await cli.status(c.address)).toBe('HEALTHY');
+});
+
+it('leads to a recovery if the leader can commit only with that founder', async () => {
+  const { sim, a, b, c, d, cli } = await startFounderLate();
+  await sim.call(d, () => d.raft.removeServer(a.id));
+  for (const { host } of [a, b]) host.crash('kill');
+  for (let looks = 0; looks < 3; looks += 1) {
+    await sim.run(15_000);
+    const advice = await cli.status(d.address);
+    expect(advice).toMatch(/\nmember-without-id c: .*quorum-loss.*d has the newest log/);
+    expect(advice).not.toContain('reset c');
+  }
+  const survivor = await sim.request(d, STATUS, null);
+  d.host.crash('kill');
+  await sim.until(() => c.raft.leader() === '');
+  const responses = await cli.run((open) => queryFormerMembers(open, survivor));
+  expect(findRecoveryBlocker(survivor, responses)).toBeNull();
 });
 
 it('sends the holder of the ID back if both voters have moved, which heals the cluster', async () => {
