@@ -85,11 +85,11 @@ describe('a published run', () => {
     expect(formatReadmeSummary(rows)).toMatch(/Worst loss: 64 readers \| {2}\| 0\.25 \|$/);
   });
 
-  it('marks emulated figures, and names the commit', () => {
+  it('marks emulated figures, and names the machine', () => {
     expect(formatReadmeSummary(runWith('delay/lan-1', [50, 50, 50]))).toContain(
       '(emulated) | 2 | 2 |',
     );
-    expect(formatTables(resultsOf(allRows))).toContain('commit abc123');
+    expect(formatTables(resultsOf(allRows))).toContain('share 2 cores');
   });
 
   it('shows the effect of a setting, and compares only the recommended ones', () => {
