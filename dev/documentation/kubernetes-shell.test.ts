@@ -2,11 +2,14 @@
 import { spawnSync } from 'node:child_process';
 import process from 'node:process';
 import { describe, expect, it } from 'vitest';
+import { needs } from '../fixtures/needs.ts';
 import { ROOT } from '../root.ts';
 
+const WITHOUT_SETTINGS = { bash: ['--norc', '--noediting'], zsh: ['-f', '+Z', '+m'] };
+
 /** Runs `commands` in an interactive shell that has loaded the functions. */
-function run(commands: string) {
-  return spawnSync('bash', ['--norc', '--noediting', '-i'], {
+function run(commands: string, shell: keyof typeof WITHOUT_SETTINGS = 'bash') {
+  return spawnSync(shell, [...WITHOUT_SETTINGS[shell], '-i'], {
     input: `source examples/raft-kv/kubernetes.sh\n${commands}\n`,
     cwd: ROOT,
     env: { PATH: process.env['PATH'], HISTFILE: '', LC_ALL: 'C' },
@@ -22,6 +25,22 @@ describe.skipIf(process.platform === 'win32')('raft-kv/kubernetes.sh', () => {
       'abandon healthy problems quorate reachable remove status',
     );
   });
+
+  it.for(['bash', 'zsh'] as const)(
+    'passes each flag and each pod on its own in %s',
+    (shell, context) => {
+      needs(context, shell);
+      const { stdout } = run(
+        `kubectl() { printf '<%s>' "$@"; }
+      status
+      kubectl() { [ "$1" = get ] && printf 'pvc/data-kv-%s\\n' 0 1 2 || printf '<%s>' "$7"; }
+      SURVIVOR=kv-0 reachable`,
+        shell,
+      );
+      expect(stdout).toContain('<status><127.0.0.1:7400><--tls-ca></tls/raft-ca.pem><--tls-cert>');
+      expect(stdout).toContain('<server.raft.internal><kv-1.kv-peers><kv-2.kv-peers>');
+    },
+  );
 
   it.each([
     ['exists', 'echo pv/disk', 0, 'patch delete'],

@@ -78,7 +78,8 @@ const podUIDs = () => get('pods -l app=kv', '.metadata.uid');
 const status = async (): Promise<Diagnosis> => JSON.parse(await run('status --json || true'));
 
 /** There is no terminal, so `--yes` answers the prompt. */
-const confirmed = (text: string) => text.replace('exec -it', 'exec').replace('$TLS', '$TLS --yes');
+const confirmed = (text: string) =>
+  text.replace('exec -it', 'exec').replace('$TLS)', '$TLS) --yes');
 
 const stopSurvivor = (pod: string) => run(`SURVIVOR=${pod}`, block('Recover from', 0));
 const recover = (pod: string) => run(`SURVIVOR=${pod}`, confirmed(block('Recover from', 1)));

@@ -1,12 +1,12 @@
 # shellcheck shell=bash
-# The Bash functions that docs/operations/kubernetes.md uses. Load them with `source`.
+# The functions that docs/operations/kubernetes.md uses. Load them with `source`, in Bash or zsh.
 
 # The CLI's credentials. For a cluster without TLS, set TLS to the empty string.
 TLS=${TLS---tls-ca /tls/raft-ca.pem --tls-cert /tls/kv.pem --tls-key /tls/kv-key.pem \
   --tls-server-name server.raft.internal}
 
-# $TLS is unquoted, because it holds several flags or none.
-quorate() { kubectl exec service/kv -- node_modules/.bin/quorate "$@" $TLS; }
+# $TLS holds several flags or none. zsh splits the output of a command into words, but not a variable.
+quorate() { kubectl exec service/kv -- node_modules/.bin/quorate "$@" $(echo $TLS); }
 status() { quorate status 127.0.0.1:7400 "$@"; }
 
 # Prints the reasons not to stop a pod now, or nothing if there are none.
@@ -70,7 +70,7 @@ reachable() {
   local pods pod
   pods=$(kubectl get pvc -o name | sed -n 's|.*/data-\(kv-[0-9]*\)$|\1|p')
   grep -qx "${SURVIVOR:?}" <<<"$pods" || { echo "Stopped: $SURVIVOR has no claim."; return 1; }
-  for pod in $pods; do
+  for pod in $(echo $pods); do
     [ "$pod" = "$SURVIVOR" ] || kubectl exec "$SURVIVOR" -- node -e '
       setTimeout(() => process.exit(1), 5000);
       net.connect(7400, process.argv[1], () => process.exit(0))

@@ -86,8 +86,8 @@ function showCluster(address: string, flags: Flags, terminal: Terminal): Promise
 
 /** Adds `quorate status`. */
 export function addStatus({ command, terminal, exit }: Program): void {
-  const description = 'show cluster health, problems and suggested fixes';
-  const examples = ['status 10.0.0.1:7400', 'status /data    # why this server stopped'] as const;
+  const description = 'show cluster health and suggested fixes, or why a server stopped';
+  const examples = ['status 10.0.0.1:7400', 'status /data'] as const;
   withConnectionFlags(addSubcommand(command, 'status <address|dir>', description, ...examples))
     .option('--watch', 'refresh every second until Ctrl-C')
     .option('--json', 'print one line of JSON')
