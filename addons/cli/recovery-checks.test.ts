@@ -24,6 +24,7 @@ it.each<[string, Record<string, Partial<AdminStatus>>, string | null]>([
   ['one has a later term', { b: { ...WITH_DATA, lastIndex: 9, lastTerm: 4 } }, 'b has a newer log'],
   ['a majority has data', { b: WITH_DATA, c: WITH_DATA }, '3 of 5 voters have their data'],
   ['one knows a leader', { b: { ...WITH_DATA, leader: 'c' } }, 'c is the leader'],
+  ['one still follows it', { b: { ...WITH_DATA, leader: 'a' } }, 'retry in ten seconds'],
   ['one was recovered', { b: { ...WITH_DATA, clusterID: 'new' } }, 'another cluster'],
   ['one has not loaded its data', { b: { hasData: true } }, 'b has not loaded its data'],
   [

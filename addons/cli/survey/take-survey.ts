@@ -98,7 +98,13 @@ export async function takeSurvey(
   await Promise.all((named.length > 0 ? named : known.members).map(query));
   const answered = () => [...queried.values()].filter((server) => server !== null);
   const moved = movedLeaders({ timeMs, identity, servers: [first, ...answered()] });
-  const leaders = await Promise.all(moved.map(client.query));
+  // Without the ID, no member relays the query: it would dial the listed address again.
+  const queryDirectly = ({ id, address }: Recipient) =>
+    client.query({ id: '', address }).then(
+      (server) => [{ ...server, id }],
+      () => [], // the address is not one that the CLI can dial
+    );
+  const leaders = (await Promise.all(moved.map(queryDirectly))).flat();
   await Promise.all(leaders.flatMap(membersOf).map(query));
   const others = [...answered(), ...leaders];
   const members = [first, ...others].flatMap(membersOf);
