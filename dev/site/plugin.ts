@@ -15,6 +15,7 @@ import {
   type RouterTarget,
 } from 'typedoc';
 import { readText } from '../lint/source-tree.ts';
+import { markColumns } from './code-width.ts';
 import { addErrorExamples, addExamples } from './examples.ts';
 import { addGoNotes, findGoNames, type GoNames } from './go-names.ts';
 import { groupByTask } from './groups.ts';
@@ -177,7 +178,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
     // Elsewhere, a code links to its row on this page.
     if (guide && ERROR_GUIDES.includes(guide.path))
       linked = linkErrorRows(page.url, linked, errorClasses);
-    page.contents = linkNames(page.url, linked, guide ? guideTargets : targets);
+    page.contents = markColumns(linkNames(page.url, linked, guide ? guideTargets : targets));
   });
   return urls;
 }
