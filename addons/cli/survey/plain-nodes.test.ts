@@ -71,8 +71,8 @@ it('finds a broken link to a Go follower, without which no next leader is electe
 });
 
 it('advises the removal of a lost member whose name leads to another member', async () => {
-  const { sim, a, followers, cli } = await form({ b: PLAIN, c: PLAIN }, aliasOf);
-  for (const { host } of followers.slice(1)) sim.hosts.lose(host, 'kill');
+  const { sim, a, cli } = await form({ b: PLAIN, c: PLAIN }, aliasOf);
+  for (const host of sim.hosts.nodes.filter(({ id }) => id === 'c')) sim.hosts.lose(host, 'kill');
   const d = await sim.start('d', PLAIN, (host) => {
     host.address = 'sim:c';
   });
