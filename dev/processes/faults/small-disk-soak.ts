@@ -1,8 +1,8 @@
 /**
  * Writes at full speed to three servers on small file systems, with the default retention, and
- * kills one after another. The state stays small, so no command may be refused and no server may
- * stop. It must be permitted to mount. Flags: `--minutes` for each command size, `--size`, `--seed`,
- * and `--fs` with `ext4`, `xfs` or `btrfs`.
+ * kills one after another. The state always fits, so no command may be refused and no server may
+ * stop. In one run, it fits only if the LMDB files shrink. It must be permitted to mount. Flags:
+ * `--minutes` for each command size, `--size`, `--seed`, and `--fs` with `ext4`, `xfs` or `btrfs`.
  */
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,6 +10,7 @@ import { type Random, randomInteger, seededRandom } from '../../../internal/rand
 import { numberField } from '../cluster/peer-process.ts';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
 import { check, parsePositiveInteger, parseStringFlags, runCheck } from '../command-line.ts';
+import { BulkLoads } from './bulk-loads.ts';
 import { PeerClients } from './clients.ts';
 import { type ImageType, SmallDisk } from './small-disk.ts';
 import { checkInvariants, settle } from './under-load.ts';
@@ -19,6 +20,7 @@ const RUNS = [
   { size: 100, concurrency: 2048, diskBytes: 64 * MIB },
   { size: 4096, concurrency: 512, diskBytes: 128 * MIB },
   { size: MIB, concurrency: 32, diskBytes: 256 * MIB },
+  { size: 65_536, concurrency: 4, diskBytes: 128 * MIB, hasBulkLoads: true },
 ];
 /** XFS needs 300 MB, and btrfs takes a part for its metadata. */
 const LEAST_DISK_BYTES: Record<ImageType, number> = { ext4: 0, xfs: 320 * MIB, btrfs: 320 * MIB };
@@ -56,10 +58,18 @@ class Soak {
     this.#endMs = performance.now() + minutes * 60_000;
   }
 
-  /** Repeats all steps concurrently until the time is over, or one of them has thrown. */
-  async repeat(...steps: (() => Promise<void>)[]): Promise<void> {
-    const loops = steps.map(async (step) => {
-      while (!this.#hasFailed && performance.now() < this.#endMs) await step();
+  /**
+   * Repeats all steps concurrently until one of them has thrown, or the time is over and `fault` has
+   * ended, which may depend on the others.
+   */
+  async repeat(fault: () => Promise<void>, ...others: (() => Promise<void>)[]): Promise<void> {
+    let isOver = false;
+    const timed = async (): Promise<void> => {
+      await fault();
+      isOver = performance.now() >= this.#endMs;
+    };
+    const loops = [timed, ...others].map(async (step) => {
+      while (!this.#hasFailed && !isOver) await step();
     });
     await Promise.all(loops).catch(async (error: unknown) => {
       this.#hasFailed = true;
@@ -108,17 +118,23 @@ async function soak(run: Run, type: ImageType, minutes: number, seed: number): P
   const diskBytes = Math.max(run.diskBytes, LEAST_DISK_BYTES[type]);
   const specs = [1, 2, 3].map((n): NodeSpec => {
     const [store, fsm] = SETUPS[(seed + RUNS.indexOf(run) + n) % SETUPS.length] ?? SETUPS[0];
-    return { id: `n${n}`, kind: 'ts', args: ['--store', store, '--fsm', fsm] };
+    const args = ['--store', run.hasBulkLoads ? 'lmdb' : store, '--fsm', fsm];
+    return { id: `n${n}`, kind: 'ts', args };
   });
   await using stack = new AsyncDisposableStack();
   const cluster = stack.use(await ProcessCluster.make(specs));
   cluster.config = TIMEOUTS;
+  // XFS could double a file that a bulk load grows, which happens without the server's knowledge.
+  const options = run.hasBulkLoads && type === 'xfs' ? ['allocsize=64k'] : [];
   const disks: SmallDisk[] = [];
   for (const { directory } of cluster.nodes.values()) {
     disks.push(
-      stack.adopt(await SmallDisk.mountImage(directory, type, diskBytes), (d) => d.unmount()),
+      stack.adopt(await SmallDisk.mountImage(directory, type, diskBytes, options), (d) =>
+        d.unmount(),
+      ),
     );
   }
+  const bulkLoads = run.hasBulkLoads && (await BulkLoads.create(cluster, disks));
   await cluster.startAll();
   await cluster.requestLeader('apply', { cmd: { op: 'bulk', bytes: STATE_SHARE * diskBytes } });
   const clients = stack.adopt(new PeerClients(cluster, seededRandom(seed + 1)), (c) => c.stop());
@@ -126,8 +142,11 @@ async function soak(run: Run, type: ImageType, minutes: number, seed: number): P
   const load = new Soak(cluster, run, minutes);
   try {
     await load.repeat(
+      async () => {
+        await (bulkLoads ? bulkLoads.run(random) : load.kill(random));
+        await checkInvariants(cluster, clients);
+      },
       () => load.write(),
-      () => load.kill(random).then(() => checkInvariants(cluster, clients)),
       () => load.measure(disks),
     );
     await settle(cluster, clients);
@@ -140,7 +159,7 @@ async function soak(run: Run, type: ImageType, minutes: number, seed: number): P
   check(count >= load.applied, `${load.applied} commands were acknowledged, but ${count} applied`);
   const written = `${load.applied} commands, ${Math.round((load.applied * run.size) / MIB)} MiB`;
   const free = `${(load.leastFreeBytes / MIB).toFixed(1)} of ${diskBytes / MIB} MiB stayed free`;
-  return `${written}, ${load.kills} kills, ${free}`;
+  return `${written}, ${bulkLoads ? bulkLoads.summary : `${load.kills} kills`}, ${free}`;
 }
 
 // Exit explicitly so that the exit handler unmounts the disks. Peers exit when stdin closes.

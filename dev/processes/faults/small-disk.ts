@@ -56,12 +56,17 @@ export class SmallDisk {
   }
 
   /** Mounts a new disk image at `path`. Rejects if this process is not permitted to. */
-  static async mountImage(path: string, type: ImageType, sizeBytes: number): Promise<SmallDisk> {
+  static async mountImage(
+    path: string,
+    type: ImageType,
+    sizeBytes: number,
+    options: readonly string[] = [],
+  ): Promise<SmallDisk> {
     const image = `${path}.img`;
     await mkdir(path, { recursive: true });
     await run('truncate', ['-s', String(sizeBytes), image]);
     await run(`mkfs.${type}`, ['-q', ...MKFS_FLAGS[type], image]);
-    await run('mount', ['-o', 'loop', image, path]).finally(() => rm(image));
+    await run('mount', ['-o', ['loop', ...options].join(), image, path]).finally(() => rm(image));
     mounted.add(path);
     return new SmallDisk(path);
   }

@@ -1,8 +1,9 @@
-import { cp } from 'node:fs/promises';
+import { cp, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { Configuration, serverSuffrageToString } from '../../../raft/configuration.ts';
 import type { ApplyFuture, IndexFuture } from '../../../raft/future.ts';
 import { raftStateToString } from '../../../raft/state.ts';
+import { DATA_FILE } from '../../../store/data-files.ts';
 import { bench, fill, openLoop, randomWrites, stopWrites } from './bench.ts';
 import { flood } from './flood.ts';
 import { calledFunctions, traceCalls, tracedCalls } from './functions.ts';
@@ -11,6 +12,8 @@ import { memory } from './memory.ts';
 import { openSnapshots, type PeerNode } from './node.ts';
 import { configOf } from './options.ts';
 import type { Request } from './request.ts';
+
+const BLOAT_STEP_BYTES = 2 ** 22;
 
 type Op = (node: PeerNode, request: Request) => Promise<object> | object;
 
@@ -82,6 +85,18 @@ function reload({ raft, options }: PeerNode, request: Request): object {
 function setDisk({ disk, options }: PeerNode, request: Request): object {
   if (!options.faultyDisk) throw new Error('the peer was started without --faulty-disk');
   disk.set(request.text('mode'), request.number('delayMs'));
+  return {};
+}
+
+/** Grows an LMDB file to `bytes` and frees the new pages, as a burst of writes and a snapshot do. */
+async function bloat({ store, options }: PeerNode, request: Request): Promise<object> {
+  const keys: Buffer[] = [];
+  while ((await stat(path.join(options.data, 'raft', DATA_FILE))).size < request.number('bytes')) {
+    const key = Buffer.from(`bloat ${keys.length}`);
+    keys.push(key);
+    await store.set(key, new Uint8Array(BLOAT_STEP_BYTES));
+  }
+  for (const key of keys) await store.set(key, new Uint8Array());
   return {};
 }
 
@@ -167,6 +182,7 @@ export const ops: ReadonlyMap<string, Op> = new Map<string, Op>([
   ['stopWrites', stopWrites],
   ['fill', fill],
   ['disk', setDisk],
+  ['bloat', bloat],
   ['copyData', copyData],
   ['memory', memory],
   ['traceCalls', (_, request) => traceCalls(request)],
