@@ -111,3 +111,15 @@ it.each([
     expect(await simulatedCLI(sim).status(b.address)).toMatch(expected);
   },
 );
+
+it('sends a moved voter back if only Go servers could name the leader', async () => {
+  const { sim, a, followers, cli } = await form({ b: { serves: 'go' }, c: { serves: 'go' } });
+  a.host.crash('kill');
+  await sim.until(() => followers.some(({ host }) => host.isLeader));
+  const moved = await sim.restart(a, 'sim:new');
+  await sim.run(2000);
+  expect(await cli.status(moved.address)).toMatch(/\nquorum-unknown.*restart a at sim:a,/);
+  await sim.restart(moved, 'sim:a');
+  await sim.run(6000);
+  expect(await cli.status('sim:a')).toBe('HEALTHY');
+});

@@ -229,3 +229,25 @@ it("shows a member's refusal, and not the error from when it was down", async ()
   const { failure } = d.raft.status().followers.find(({ id }) => id === 'c') ?? {};
   expect(failure?.detail).toContain('does not know "d"');
 });
+
+it('sends back a moved voter without the ID that cannot recognize a named one', async () => {
+  const sim = new ScriptedCluster();
+  const start = (name: string, id: string, clusterID: string, c: string) => {
+    const members = new Configuration([
+      { id: 'a', address: 'sim:a' },
+      { id: 'b', address: 'sim:b' },
+      { id: 'c', address: c },
+    ]);
+    return sim.start(name, { id, imports: { members, clusterID } });
+  };
+  const join = (one: RunningServer) =>
+    sim.begin(one, () => one.cluster.join([one.address, 'sim:c']).error());
+  const b = await start('new-b', 'b', '', aliasOf('sim:c'));
+  const c = await start('c', 'c', CLUSTER, 'sim:c');
+  for (const one of [b, c]) await join(one);
+  await sim.run(10_000);
+  const advice = /\nvoters-moved.*c runs at .*restart b at sim:b, its listed address; see/;
+  expect(await simulatedCLI(sim).status(b.address)).toMatch(advice);
+  const back = await sim.restart(b, 'sim:b');
+  await sim.until(() => back.raft.clusterID() === CLUSTER);
+});
