@@ -84,10 +84,10 @@ function cutLink(target: Target): boolean {
   return true;
 }
 
-/** Go never refuses a command for lack of space. */
-function fill(target: Target): boolean {
-  const { capacity } = target.host.disk;
-  if (capacity === null || target.deployment.plan.hasGoServer) return false;
+/** Go never refuses a command for lack of space, and only the admin API reports a full disk. */
+function fill({ deployment, host }: Target): boolean {
+  const { capacity } = host.disk;
+  if (capacity === null || deployment.plan.hasGoServer || !deployment.hasAdmin(host)) return false;
   capacity.takeAtOnce();
   return true;
 }

@@ -170,7 +170,11 @@ export async function recoverFrom(deployment: Deployment, first: Host): Promise<
   let survivor: Host | undefined = first;
   for (let attempt = 0; attempt < running.length && survivor !== undefined; attempt += 1) {
     for (const host of [...stopped, survivor]) deployment.stop(host);
-    const refusal: string | undefined = (await recover(deployment, survivor, isLost))?.message;
+    let refusal: string | undefined = (await recover(deployment, survivor, isLost))?.message;
+    if (refusal?.includes('retry in ten seconds')) {
+      await deployment.wait(START_MS);
+      refusal = (await recover(deployment, survivor, isLost))?.message;
+    }
     if (refusal === undefined) {
       if (plan.hasGoServer || !survivor.knowsCluster) deployment.move(survivor);
       return rebuildAround(deployment, survivor);
