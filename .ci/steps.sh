@@ -95,7 +95,7 @@ install() {
 }
 
 prepare_slow_tests() {
-  install strace
+  install strace zsh
   install --no-install-recommends prometheus
   # Without these permissions, the power-loss and full-disk tests would be skipped.
   step 'strace -f -o /dev/null true'

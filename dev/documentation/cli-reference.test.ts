@@ -1,20 +1,11 @@
 import { expect, it } from 'vitest';
 import { Exit } from '../../addons/cli/terminal/exit.ts';
-import { quorate } from '../fixtures/admin/admin-cluster.ts';
 import { allPaths, readText } from '../lint/source-tree.ts';
+import { collectHelp } from './cli-help.ts';
 
 const page = readText('docs/reference/cli.md') + readText('docs/replicas/cli.md');
 /** `--no-install` belongs to npx. */
 const FLAG = /--(?!no-install)[a-z][a-z-]+/g;
-
-/** Returns the full name and help text of each leaf subcommand. */
-async function collectHelp(...path: string[]): Promise<[string, string][]> {
-  const { out } = await quorate(...path, '--help');
-  const [, list = ''] = out.split('\nCommands:\n');
-  const names = list.split('\n\n')[0]?.match(/(?<=^ {2})(?!help)\w+/gm) ?? [];
-  if (names.length === 0) return [[path.join(' '), out]];
-  return (await Promise.all(names.map((name) => collectHelp(...path, name)))).flat();
-}
 
 it('documents every CLI subcommand and flag in the two CLI references, and no unknown flags', async () => {
   const helps = await collectHelp();
