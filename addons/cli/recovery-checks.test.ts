@@ -97,6 +97,21 @@ it('counts a directory without a server ID toward the majority', () => {
   expect(findRecoveryBlocker({ id: '', ...LOG, members }, responses)).toMatch('3 of 5 voters');
 });
 
+it.each([
+  ['a', null],
+  ['stranger', expect.stringContaining('2 of 3 voters')],
+])('judges a directory without a server ID if a member refuses %s', (id, expected) => {
+  const three = members.slice(0, 3);
+  const unlisted = [{ id, address: 'elsewhere' }];
+  const refusing = { ...EMPTY_STATUS, ...WITH_DATA, id: 'b', lastIndex: 5, unlisted };
+  const responses = three.map((member) => ({
+    member,
+    status: member.id === 'b' ? refusing : new Error(''),
+  }));
+  const survivor = { ...LOG, id: '', clusterID: '', members: three };
+  expect(findRecoveryBlocker(survivor, responses)).toEqual(expected);
+});
+
 it('does not treat a member that rejected the certificate as unreachable', () => {
   const responses = members.map((member) => ({ member, status: new NoStatusError('alert') }));
   expect(findRecoveryBlocker({ id: 'a', ...LOG, members }, responses)).toMatch(
