@@ -249,5 +249,5 @@ it('sends back a moved voter without the ID that cannot recognize a named one', 
   const advice = /\nvoters-moved.*c runs at .*restart b at sim:b, its listed address; see/;
   expect(await simulatedCLI(sim).status(b.address)).toMatch(advice);
   const back = await sim.restart(b, 'sim:b');
-  await sim.until(() => back.raft.clusterID() === CLUSTER);
+  await sim.call(back, () => back.apply('x', 30_000));
 });
