@@ -123,3 +123,18 @@ it('sends a moved voter back if only Go servers could name the leader', async ()
   await sim.run(6000);
   expect(await cli.status('sim:a')).toBe('HEALTHY');
 });
+
+it('sends moved voters back if the longest log is on a node without serveCluster', async () => {
+  const { sim, a, followers, cli } = await form({ b: {}, c: {} });
+  for (const { host } of followers) host.crash('kill');
+  await sim.call(a, () => a.apply('x', 100).error().then(String));
+  const seeds = [a.address, 'sim:new-b', 'sim:new-c'];
+  for (const old of followers) {
+    const moved = await sim.restart(old, `sim:new-${old.id}`);
+    await sim.begin(moved, () => moved.cluster.join(seeds).error());
+  }
+  await sim.run(5000);
+  expect(await cli.status('sim:new-b')).toMatch(/\nvoters-moved.*every voter.*restart b at sim:b,/);
+  for (const old of followers) await sim.restart(old, old.address);
+  await sim.until(() => a.host.isLeader);
+});
