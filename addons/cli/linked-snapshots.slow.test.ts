@@ -116,6 +116,7 @@ it('changes nothing while the other disk is not mounted', async () => {
   await rename(otherDisk, join(root, 'unmounted'));
   const refused = /^2: .*snapshots is a link to .*large, which does not exist: mount that disk/;
   expect(await reset()).toMatch(refused);
+  expect(await reset(join(data, 'raft'))).toMatch(refused);
   expect(await run('verify', data)).toMatch(refused);
   expect(await run('verify', join(data, 'raft'))).toMatch(refused);
   expect(await run('recover', data, '--yes')).toMatch(refused);
