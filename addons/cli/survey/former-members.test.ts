@@ -71,3 +71,11 @@ it.each<[string, Partial<AdminStatus>, string | null]>([
     reason && expect.stringContaining(reason),
   );
 });
+
+it('does not take an unlisted sender that has lost its data for another server', () => {
+  const sender = { id: 'x', address: 'x:1' };
+  const survivor = { id: 'a', clusterID: '', lastIndex: 10, lastTerm: 3, members };
+  const response = { kind: 'status', status: { ...EMPTY_STATUS, ...sender } } as const;
+  const queried = { ...sender, via: '', response };
+  expect(statusOf(queried, { ...survivor, unlisted: [sender] })).toBe(response.status);
+});
