@@ -1,7 +1,9 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import type { FSM, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { Log } from '../../raft/ports/log.ts';
+import { PooledLog } from '../../raft/ports/pooled-log.ts';
+import { ENTRY_OVERHEAD_BYTES, Entries } from '../../raft/runtime/log/entries.ts';
 import { newSimulatedCluster } from './simulated-cluster.ts';
 
 /** A typical user state machine, which counts words. */
@@ -46,6 +48,33 @@ describe('SimulatedCluster', () => {
       await cluster.close();
     }
     expect(runs[0]).toEqual(runs[1]);
+  });
+
+  it('caches the same entries however much of a block earlier runs have used', async () => {
+    // Eight of these fill a block to 89%, so the blocks reach 32 MiB before the commands do.
+    const command = new Uint8Array(7300);
+    const pool = () => new PooledLog(command, 0, command.length);
+    const cachedBytes = async (earlierCommands: number): Promise<number> => {
+      const { buffer } = pool();
+      while (pool().buffer === buffer);
+      for (let i = 0; i < earlierCommands; i += 1) pool();
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const fsm = () => Object.assign(new WordCount(), { apply: () => promise });
+      // This seed draws batches that are large enough for a backlog of all the commands.
+      await using cluster = newSimulatedCluster({ seed: 9, nodes: 1, fsm });
+      await cluster.leader();
+      using append = vi.spyOn(Entries.prototype, 'append');
+      for (let i = 0; i < 4200; i += 1) cluster.propose(command);
+      await cluster.run(500);
+      cluster.propose(command);
+      await cluster.run(100);
+      resolve();
+      const entries = append.mock.contexts.at(-1);
+      return entries instanceof Entries ? entries.bytes : 0;
+    };
+    const first = await cachedBytes(0);
+    expect(await cachedBytes(3)).toBe(first);
+    expect(first).toBeGreaterThanOrEqual(4201 * (command.length + ENTRY_OVERHEAD_BYTES));
   });
 
   it('continues after the leader crashes or is partitioned', async () => {

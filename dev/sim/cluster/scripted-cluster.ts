@@ -133,7 +133,7 @@ export class RunningServer implements RunningProgram {
       snaps: legacySnapshotStore(snaps),
       trans: goTransport(trans),
     };
-    const used = { ...parts, ...asGo };
+    const used = { ...parts, ...asGo, maxKeptBytes: Infinity };
     if (options.recovers !== undefined) {
       const { stable, snaps, trans } = used;
       await recoverCluster(config, new ListFSM(), store, stable, snaps, trans, options.recovers);

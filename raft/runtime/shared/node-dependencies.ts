@@ -23,6 +23,11 @@ export interface NodeDependencies {
   readonly limits: NodeLimits;
   /** Keeps commands in reused blocks even where that costs a copy. For the simulator. */
   readonly forcesPooling?: boolean;
+  /**
+   * The most memory that the entry cache keeps alive. The simulator lifts this limit, because the
+   * entries that share a buffer depend on the process's earlier runs, and a seed must not.
+   */
+  readonly maxKeptBytes?: number;
   /** If omitted, the node records no metrics. */
   readonly newMetricSink?: ((options: MetricSinkOptions) => MetricSink) | undefined;
 }
