@@ -41,6 +41,10 @@ function fromBase64(text: string): Uint8Array {
   return Uint8Array.from(bytes);
 }
 
+function hexDigitOf(byte: number, place: number): number {
+  return '0123456789abcdef'.charCodeAt(place === 0 ? byte >> 4 : byte & 15);
+}
+
 /** Stops at the first pair that is invalid. */
 function fromHex(text: string): Uint8Array {
   const pairs = text.matchAll(/[\da-f]{2}/giy);
@@ -88,7 +92,7 @@ const ENCODINGS = new Map<string, Encoding>([
     'hex',
     {
       encode: fromHex,
-      decode: (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(''),
+      decode: (bytes) => textOf(2 * bytes.length, (at) => hexDigitOf(bytes[at >> 1] ?? 0, at & 1)),
     },
   ],
 ]);

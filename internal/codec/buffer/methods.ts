@@ -55,7 +55,8 @@ function search(bytes: Uint8Array, value: Needle, rest: readonly Bound[], step: 
   const last = end - units.length;
   if (step > 0 && isText) from += unit - 1;
   for (let at = aligned(Math.min(from, last)); at >= 0 && at <= last; at += step * unit) {
-    if (units.every((byte, index) => byte === bytes[at + index])) return at;
+    if (bytes[at] === units[0] && units.every((byte, index) => byte === bytes[at + index]))
+      return at;
   }
   return -1;
 }

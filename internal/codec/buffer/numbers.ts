@@ -10,9 +10,10 @@ function fieldOf(bytes: Uint8Array, offset: number, width: number): DataView {
 
 /** Throws unless an integer of this many bytes can hold the value, or its whole part. */
 function assertFits(value: number | bigint, width: number, isSigned: boolean): void {
-  const count = 1n << BigInt(8 * width);
-  const min = isSigned ? -count / 2n : 0n;
-  if (value < min || value > min + count - 1n)
+  const half = 2 ** (8 * width - 1);
+  const end = isSigned ? half : 2 * half;
+  // With 64 bits, no double holds the largest value, but the value is a bigint and has no fraction.
+  if (value < (isSigned ? -half : 0) || (width < 8 ? value > end - 1 : value >= end))
     throw new RangeError(`${value} does not fit in ${width} bytes`);
 }
 
@@ -26,18 +27,19 @@ function integers(isSigned: boolean, isLittle: boolean) {
   const placeOf = (byte: number, width: number) => (isLittle ? byte : width - 1 - byte);
   return {
     read(this: Uint8Array, offset: number, width: number): number {
-      const field = fieldOf(this, offset, checkedWidth(width));
-      let value = field[isSigned ? 'getInt8' : 'getUint8'](placeOf(width - 1, width));
+      checkedOffset(offset, this.length - checkedWidth(width));
+      let value = this[offset + placeOf(width - 1, width)] ?? 0;
+      if (isSigned && value > 127) value -= 256;
       for (let byte = width - 2; byte >= 0; byte -= 1)
-        value = 256 * value + field.getUint8(placeOf(byte, width));
+        value = 256 * value + (this[offset + placeOf(byte, width)] ?? 0);
       return value;
     },
     write(this: Uint8Array, value: number, offset: number, width: number): number {
       assertFits(+value, checkedWidth(width), isSigned);
-      const field = fieldOf(this, offset, width);
+      checkedOffset(offset, this.length - width);
       for (let byte = 0; byte < width; byte += 1) {
         const word = byte < 4 ? value : Math.floor(value / 2 ** 32);
-        field.setUint8(placeOf(byte, width), word >>> (8 * (byte % 4)));
+        this[offset + placeOf(byte, width)] = word >>> (8 * (byte % 4));
       }
       return offset + width;
     },
