@@ -114,7 +114,10 @@ class CompactCopy {
   async #inheritAccess(name: string): Promise<void> {
     const { gid, mode } = await stat(join(this.#environment.path, name));
     const path = join(this.#directory, name);
-    await chown(path, -1, gid);
+    await chown(path, -1, gid).catch((thrown: unknown) => {
+      // `chown -R USER` leaves a group that the user may not be in, but it rarely has its own rights.
+      if (((mode >> 3) & 0o7) !== (mode & 0o7)) throw thrown;
+    });
     await chmod(path, mode);
   }
 }

@@ -136,6 +136,28 @@ describe('a running store', () => {
   });
 
   it.for([
+    ['600', true],
+    ['644', true],
+    ['640', false],
+  ] as const)("with mode %s and another's group, shrinks: %s", async ([mode, shrinks], context) => {
+    needs(context, 'root');
+    const store = await open(openBloated(path, OFFER_MIB));
+    const user = 54_321;
+    await chown(path, user, 1234);
+    for (const file of [DATA_FILE, LOCK_FILE].map((name) => join(path, name)))
+      await chown(file, user, 1234).then(() => chmod(file, mode));
+    process.seteuid?.(user);
+    try {
+      const shrunk = (await offerOf(store))();
+      await (shrinks ? shrunk : expect(shrunk).rejects.toThrow('EPERM'));
+    } finally {
+      process.seteuid?.(0);
+    }
+    expect((await fileMiB(path)) === 0).toBe(shrinks);
+    await expectHealthy(store);
+  });
+
+  it.for([
     [1000, 1000],
     [MINUTE_MS, 5000],
   ])('given %i ms, lets writes pass a slow copy after %i ms', async ([maxPauseMs, pauseMs]) => {
