@@ -19,6 +19,15 @@ import { toleranceOf } from './summary.ts';
 const WITH_RAFT_ONLY =
   'docs/operations/disaster-recovery.md#recover-with-go-servers-or-a-custom-store';
 
+/** A nonvoter sends no requests, so the servers that have missed its addition may not know of it. */
+const askOmitted = ({ reference }: Pick<ClusterView, 'reference'>): Advice[] =>
+  reference?.isReplica
+    ? []
+    : [
+        'before any recovery, run status on every surviving server that is not shown here, ' +
+          'non-voters too, and use the newest log',
+      ];
+
 const hasRaftOnly = (servers: readonly ServerView[]): boolean =>
   servers.some(({ condition }) => condition === 'raft-only');
 
@@ -62,6 +71,7 @@ export function recoveryAdvice({ servers, clusterID, reference }: ClusterView): 
   const check = `check ${namesOf(unobserved)} first, and do not recover while an unreachable server is still running: it may have a newer log`;
   return [
     ...(unobserved.length > 0 ? [check] : []),
+    ...askOmitted({ reference }),
     step(
       `ONLY if the missing servers are permanently lost, recover from ${id}, which has the newest log of the ` +
         `reachable servers. Writes after entry ${humanizeCount(newest.lastIndex)} will be lost. ` +
@@ -95,6 +105,7 @@ export function recoveryRunbook(cluster: ClusterView): Advice[] {
   if (survivor === undefined) return [`${premise}, restore a backup: see ${runbooks.allDataLost}`];
   return [
     ...movedAdvice(cluster),
+    ...askOmitted(cluster),
     step(
       `${premise}, follow ${runbooks.quorumLoss}. ` +
         `Of the reachable servers, ${survivor.id} has the newest log`,

@@ -42,6 +42,52 @@ async function loseQuorum(own: string, added: readonly string[]) {
   return { sim, c, d, cli, stop };
 }
 
+describe('a survivor that has missed the addition of a nonvoter', () => {
+  /** Only c and the nonvoter d survive. */
+  async function loseVoters(isRemoved = false) {
+    const sim = new ScriptedCluster();
+    const { a, b, c: old } = await sim.three();
+    if (!isRemoved) old.host.crash('kill');
+    await sim.until(() => [a, b, old].some(({ host }) => host.isUp && host.isLeader));
+    const d = await sim.start('d');
+    await sim.call(d, () => d.cluster.join([a.address, b.address], { nonvoter: true }));
+    if (isRemoved) await sim.call(d, () => d.cluster.leave());
+    await sim.call(a, () => a.cluster.apply(new Uint8Array(1)));
+    await sim.run(500);
+    for (const { host } of [a, b]) host.crash('kill');
+    const servers = { c: await sim.restart(old), d: await sim.restart(d) };
+    const seek = async (from: 'c' | 'd') => {
+      const seeds = [servers.c.address, servers.d.address];
+      await sim.begin(servers[from], () => servers[from].cluster.join(seeds).error());
+      await sim.run(10_000);
+    };
+    return { sim, ...servers, seek, cli: simulatedCLI(sim) };
+  }
+
+  it.each(['c', 'd'] as const)('learns of it from the join of %s', async (from) => {
+    const { sim, c, d, seek, cli } = await loseVoters();
+    await seek(from);
+    expect(await cli.status(c.address)).toMatch(/^UNKNOWN\nserver-unlisted d: /);
+    expect(await cli.status(d.address)).toMatch(/recover from d,|\bd has the newest log/);
+    const survivor = await sim.request(c, STATUS, null);
+    c.host.crash('kill');
+    const responses = await cli.run((open) => queryFormerMembers(open, survivor));
+    expect(findRecoveryBlocker(survivor, responses)).toContain('d has a newer log');
+  });
+
+  it('tells the operator to ask it if nothing reveals it', async () => {
+    const { sim, c, cli } = await loseVoters();
+    await sim.run(10_000);
+    expect(await cli.status(c.address)).toMatch(/every surviving server.*non-voters too/);
+  });
+
+  it('ignores one that has left', async () => {
+    const { c, seek, cli } = await loseVoters(true);
+    await seek('c');
+    expect(await cli.status(c.address)).not.toContain('server-unlisted');
+  });
+});
+
 describe.each([
   ['refuses', '', ['d']],
   ['votes for', CLUSTER, ['d', 'e']],

@@ -5,6 +5,7 @@
  */
 import { serverOf } from '../../configuration.ts';
 import type { RPCRequest } from '../../ports/messages.ts';
+import type { PeerName } from '../../ports/transport.ts';
 import type { Effects } from '../effect.ts';
 import { isBehind, lastEntryOf, type NodeState } from '../node-state.ts';
 import { judge } from './rule.ts';
@@ -12,6 +13,28 @@ import { shownBy } from './sender-identity.ts';
 import { updateKnown } from './update-known.ts';
 
 const MAX_SENDERS = 8;
+
+/** A server of this cluster that a roll call has found. */
+export interface FoundLog extends PeerName {
+  /** Its own address in its latest configuration. */
+  readonly listedAt?: string | undefined;
+  /** Its current term, which no entry of its log exceeds. */
+  readonly term: number;
+  readonly lastIndex: number;
+}
+
+function isRecording({ leaderAddress, configurations, isDiskStalled }: NodeState): boolean {
+  return leaderAddress === '' && configurations.latest.servers.length > 0 && !isDiskStalled;
+}
+
+function record(node: NodeState, { id, address }: PeerName, out: Effects): void {
+  const listed = serverOf(node.configurations.latest, id)?.address;
+  if (id === '' || id === node.self.id || listed === address) return;
+  if (node.known.leftOut?.ids.includes(id)) return;
+  const { unlisted = [] } = node.known;
+  if (unlisted.some((one) => one.id === id && one.address === address)) return;
+  updateKnown(node, { unlisted: [...unlisted, { id, address }].slice(-MAX_SENDERS) }, out);
+}
 
 /** A sender that was rejected counts even with an equal log: it cannot get this server's vote. */
 function mayBeAhead(node: NodeState, request: RPCRequest, isRejected: boolean): boolean {
@@ -34,18 +57,22 @@ export function recordUnlisted(
   isRejected: boolean,
   out: Effects,
 ): void {
-  const { latest } = node.configurations;
-  if (node.leaderAddress !== '' || latest.servers.length === 0 || node.isDiskStalled) return;
-  if (!mayBeAhead(node, request, isRejected)) return;
+  if (!isRecording(node) || !mayBeAhead(node, request, isRejected)) return;
   const sender = shownBy(node, request);
-  const { id, address } = sender;
-  if (id === '' || id === node.self.id || serverOf(latest, id)?.address === address) return;
   // Any other rejection is of another cluster, or of a server that a recovery has left out.
-  if (isRejected && judge(node, sender) !== 'wait') return;
-  if (node.known.leftOut?.ids.includes(id)) return;
-  const { unlisted = [] } = node.known;
-  if (unlisted.some((one) => one.id === id && one.address === address)) return;
-  updateKnown(node, { unlisted: [...unlisted, { id, address }].slice(-MAX_SENDERS) }, out);
+  if (!isRejected || judge(node, sender) === 'wait') record(node, sender, out);
+}
+
+/** Stores the servers that a roll call has found. Nothing else reveals a nonvoter: it sends no requests. */
+export function recordFound(node: NodeState, found: readonly FoundLog[], out: Effects): void {
+  if (!isRecording(node)) return;
+  const own = lastEntryOf(node);
+  for (const server of found) {
+    const listed = serverOf(node.configurations.latest, server.id);
+    const hasMissedNothing = listed !== undefined && listed.address === server.listedAt;
+    const mayBeNewer = (server.term - own.term || server.lastIndex - own.index) > 0;
+    if (mayBeNewer && !hasMissedNothing) record(node, server, out);
+  }
 }
 
 /**

@@ -213,6 +213,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   // The operator waits between rounds, and runs `status` against every server in each.
   [/^(wait|check again|first follow|follow the advice|inspect|see docs|leave)/, nothing],
   [/^run \S+ .* status \S+`( on|, and follow)|query (one of them|another server)/, nothing],
+  [/^before any recovery, run status/, nothing], // `recoverFrom` does that
   [/^(check that this is the Raft port|in a Node program|if that says)/, nothing],
   // These only explain, or warn.
   [/^check .* first, and do not recover|is not at its listed address/, nothing],
