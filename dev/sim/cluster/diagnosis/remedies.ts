@@ -77,6 +77,10 @@ function areMissingLost(scene: Scene): boolean {
 
 const nothing: Remedy = () => false;
 const start = on(({ deployment }, host) => deployment.start(host));
+const restart = on(({ deployment }, host) => {
+  deployment.restart(host);
+  return true;
+});
 const startStopped: Remedy = ({ deployment }) => restartAndReconnect(deployment);
 const add = on(({ deployment }, host) => addNode(deployment, host));
 const repairLinks = on(({ deployment }, host) => deployment.repairLinks([host]));
@@ -117,6 +121,12 @@ function addAs(action: 'add' | 'addNonvoter'): Remedy {
   return async ({ deployment }, leader, id, address) =>
     (await members(deployment, leader, { action, id, address })) === null;
 }
+
+/** If a restarted server finds no leader, "A server does not join" says to check the network. */
+const bringBack: Remedy = async (scene, leader, id, address) =>
+  (await addAs('addNonvoter')(scene, leader, id, address)) ||
+  (await repairLinks(scene, id)) ||
+  restart(scene, id);
 
 const addSpace = on((_, { disk: { capacity } }) => {
   if (!capacity?.otherBytes) return false;
@@ -196,7 +206,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^if (\S+) has moved there/, updateAddress],
   [/^if (\S+) has moved, join\(\) updates/, add],
   [/^if \S+ has moved, run .* members add (\S+) (\S+) (\S+)`/, addAs('add')],
-  [/^otherwise, restart \S+ with seeds.* --nonvoter (\S+) (\S+) (\S+)`/, addAs('addNonvoter')],
+  [/^otherwise, restart \S+ with seeds.* --nonvoter (\S+) (\S+) (\S+)`/, bringBack],
   [/^if it is new, .* members add \S+ (\S+)/, add],
   [/^only if the cluster is new.* members add/, addEmptyServers],
   [/^start another voter|^add a voter on/, addAnotherVoter],

@@ -130,7 +130,10 @@ export async function replaceDisk(
   if (!(await ledger.canWrite(START_MS))) {
     if (restartAndReconnect(deployment)) return true;
     const lost = voters.filter((voter) => deployment.hasLostData(voter));
-    const empty = 2 * lost.length >= voters.length ? deployment.running.filter(isEmpty) : [];
+    const { running } = deployment;
+    // One that shows as WRONG ID may have received data at the address of a lost member.
+    const isNew = (host: Host) => isEmpty(host) || !running.some((one) => listedBy(one, host.id));
+    const empty = 2 * lost.length >= voters.length ? running.filter(isNew) : [];
     for (const host of empty) {
       deployment.stop(host);
       deployment.keptStopped.add(host);
