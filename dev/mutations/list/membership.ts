@@ -144,7 +144,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'responder-id-unchecked',
     title: 'a response is accepted from the wrong server',
-    file: 'raft/core/identity/sender-identity.ts',
+    file: 'raft/core/validate/senders.ts',
     find: "(id === '' || id === expectedID) && ",
     replace: '',
     search: 'raft',

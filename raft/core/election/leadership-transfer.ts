@@ -3,11 +3,11 @@ import { hasVote, type ServerID, votersOf } from '../../configuration.ts';
 import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
-import { verifyOutcome } from '../identity/sender-identity.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendNow } from '../replication/replication.ts';
 import type { Leadership, Progress, Transfer } from '../state-parts.ts';
+import { verifyOutcome } from '../validate/senders.ts';
 
 /** The error for a transfer without an eligible voter. */
 export function noTransferTargetError(): RaftError {

@@ -10,10 +10,10 @@ import {
   type RPCRequest,
 } from '../../ports/messages.ts';
 import { type NodeState, setClusterID } from '../node-state.ts';
+import { requestSenderError } from '../validate/senders.ts';
 import { introduce } from './introductions.ts';
 import { offerRoll } from './roster.ts';
 import { judge } from './rule.ts';
-import { requestSenderError } from './sender-identity.ts';
 
 const ELSEWHERE = { id: 'b', address: 'other:1' };
 const LOG_END = { term: 3, lastLogIndex: 2, lastLogTerm: 2 };

@@ -28,7 +28,7 @@ import { type Log, LogType } from '../../ports/log.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import { type NodeState, setClusterID } from '../node-state.ts';
-import { requestSenderError } from './sender-identity.ts';
+import { requestSenderError } from '../validate/senders.ts';
 
 const X = '0123456789abcdef';
 const Y = 'fedcba9876543210';
