@@ -18,7 +18,7 @@ import type { AppendEntriesResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { Handler } from '../handler.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
-import { requestNoop } from '../replication/replication.ts';
+import { requestNoop } from '../request-noop.ts';
 import type { Leadership, Progress } from '../state-parts.ts';
 import { type Reply, unknownDataReason } from './joining-data.ts';
 import { unlessEmpty } from './known-servers.ts';

@@ -9,9 +9,8 @@ import type { ServerID } from '../../configuration.ts';
 import { LogType } from '../../ports/log.ts';
 import type { RPCHeader } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { Now } from '../input.ts';
+import type { Proposal } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
-import { dispatch } from '../replication/proposal.ts';
 import type { ClusterID, Leadership, Progress } from '../state-parts.ts';
 import { clusterIDData, clusterIDOf } from './cluster-id.ts';
 
@@ -89,15 +88,10 @@ export function assignsIDAlone(node: NodeState, leadership: Leadership): boolean
   return node.clusterID === '' && leadership.peers.size === 0;
 }
 
-/** Appends a no-op with the cluster ID, if one is due. */
-export function announceClusterID(
-  node: NodeState,
-  leadership: Leadership,
-  now: Now,
-  out: Effects,
-): void {
+/** Returns the no-op with the cluster ID, which the leader must append at once, if one is due. */
+export function startAnnouncement(node: NodeState, leadership: Leadership): Proposal | null {
   const clusterID = dueClusterID(node, leadership);
-  if (clusterID === null) return;
+  if (clusterID === null) return null;
   const holders = clusterIDReports(node, leadership).filter((report) => report.clusterID);
   if (holders.length > 0) {
     node.logger.warn(
@@ -109,8 +103,7 @@ export function announceClusterID(
   for (const peer of [...leadership.peers.values(), ...joinersOf(leadership)]) {
     peer.reportedClusterID = null;
   }
-  const noop = { type: LogType.LogNoop, data: clusterIDData(node, clusterID), extensions: null };
-  leadership.clusterIDIndex = dispatch(node, leadership, [noop], now, out);
+  return { type: LogType.LogNoop, data: clusterIDData(node, clusterID), extensions: null };
 }
 
 /** Logs why the cluster has no ID, whenever the reason has changed. A migration can take weeks. */
