@@ -6,10 +6,10 @@ import {
   type ServerID,
   ServerSuffrage,
 } from '../../../index.ts';
-import { surveyedClusterID } from '../../../raft/internal.ts';
 import type { AdminStatus, RollCallStatus } from '../admin-status.ts';
 import { isDisklessWorker } from '../diskless-workers.ts';
 import { WAITING } from '../empty-status.ts';
+import { surveyedClusterID } from '../reported-ids.ts';
 import {
   type ClusterIdentity,
   isForeign,

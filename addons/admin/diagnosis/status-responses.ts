@@ -1,6 +1,7 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
-import { clusterIDInProbe, compareClusters } from '../../../raft/internal.ts';
+import { compareClusters } from '../../../raft/internal.ts';
 import type { AdminStatus } from '../admin-status.ts';
+import { clusterIDInProbe } from '../reported-ids.ts';
 import type { HealthCheck } from './health-check.ts';
 
 /** The fields that any Raft server reveals in an AppendEntries response. */

@@ -1,6 +1,5 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
 import { cliCommand } from '../../../internal/shell-command.ts';
-import { isSoughtCluster } from '../../../raft/internal.ts';
 import type { AdminStatus } from '../../admin/admin-status.ts';
 import {
   isNewIn,
@@ -8,6 +7,7 @@ import {
   type StatusResponses,
   statusesOf,
 } from '../../admin/diagnosis/status-responses.ts';
+import { isSoughtCluster } from '../../admin/reported-ids.ts';
 import { failureTolerance } from '../../autopilot/failure-tolerance.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 

@@ -4,7 +4,6 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import type { Random } from '../../../internal/random.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import {
-  belongsToCluster,
   IDENTITY,
   KEY_CURRENT_TERM,
   newestSnapshot,
@@ -15,6 +14,7 @@ import {
 } from '../../../raft/internal.ts';
 import { newInmemTransport } from '../../../transport/portable.ts';
 import type { Backup } from '../../admin/archive/archive.ts';
+import { belongsToCluster } from '../membership/replica-identity.ts';
 import type { ReplicaStore } from '../options.ts';
 import { randomName } from '../random-name.ts';
 import { backupState } from './backup-state.ts';

@@ -1,5 +1,5 @@
 /** Draws conclusions from the cluster IDs that other servers report, for code that has no node. */
-import type { ClusterID } from '../state-parts.ts';
+import type { ClusterID } from '../../raft/internal.ts';
 
 /** The ID is empty if the server has none, and null if it does not say. */
 interface Report {

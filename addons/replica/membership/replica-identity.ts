@@ -2,7 +2,7 @@
  * Decides what a missing cluster ID means for a replica. Unlike a server that came from Go, a replica
  * stores the ID before any entry, so one that has none is empty.
  */
-import type { ClusterID } from '../state-parts.ts';
+import type { ClusterID } from '../../../raft/internal.ts';
 
 /** True if a store is taken. A pending recovery brings an ID, which is recorded only afterward. */
 export function belongsToCluster(recorded: ClusterID, awaitsRecovery: boolean): boolean {
