@@ -18,7 +18,7 @@ import {
   serverSuffrageToString,
   votersOf,
 } from './configuration.ts';
-import { quorumSize } from './core/quorum.ts';
+import { quorumSize } from './core/shared/quorum.ts';
 
 const { Voter, Nonvoter, Staging } = ServerSuffrage;
 

@@ -20,7 +20,7 @@ import {
   type StreamLayer,
 } from '../transport/index.ts';
 import { Configuration, ServerSuffrage } from './configuration.ts';
-import { configurationProposal } from './core/membership/configuration-entries.ts';
+import { configurationProposal } from './core/log/configuration-entries.ts';
 import { KEY_CURRENT_TERM } from './ports/stable.ts';
 
 const FAST = { heartbeatTimeout: 20, electionTimeout: 20, leaderLeaseTimeout: 20 };

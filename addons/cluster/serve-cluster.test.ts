@@ -12,7 +12,7 @@ import {
 } from '../../index.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
-import { configurationProposal } from '../../raft/core/membership/configuration-entries.ts';
+import { configurationProposal } from '../../raft/core/log/configuration-entries.ts';
 import { IDENTITY, KEY_CURRENT_TERM, writeRecord } from '../../raft/ports/stable.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';

@@ -16,7 +16,7 @@ import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { ErrCantBootstrap, ErrNotVoter } from '../errors.ts';
 import { LogType } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
-import type { NodeState } from './node-state.ts';
+import type { NodeState } from './shared/node-state.ts';
 
 const three = voters('a', 'b', 'c');
 

@@ -2,9 +2,9 @@ import { type Configuration, checkConfiguration, hasVote } from '../configuratio
 import { asError, ErrCantBootstrap, ErrNotVoter } from '../errors.ts';
 import type { Log } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
-import type { Handler } from './handler.ts';
-import { configurationProposal, trackEntries } from './membership/configuration-entries.ts';
-import { lastIndexOf, type NodeState } from './node-state.ts';
+import { configurationProposal, trackEntries } from './log/configuration-entries.ts';
+import type { Handler } from './shared/handler.ts';
+import { lastIndexOf, type NodeState } from './shared/node-state.ts';
 
 /**
  * Returns true if this node has no state. Term 1 alone does not count, because a bootstrap that was

@@ -25,7 +25,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { LogType } from '../ports/log.ts';
 import { RequestPreVoteRequest } from '../ports/messages.ts';
-import type { NodeState } from './node-state.ts';
+import type { NodeState } from './shared/node-state.ts';
 
 type Options = Parameters<typeof newNode>[0];
 

@@ -14,10 +14,10 @@ import {
   timersOf,
 } from '../../dev/fixtures/core.ts';
 import { RaftState } from '../state.ts';
-import { Effects } from './effect.ts';
-import type { ReloadedConfig } from './input.ts';
-import type { NodeState } from './node-state.ts';
-import { setLeader } from './role.ts';
+import { setLeader } from './election/role.ts';
+import { Effects } from './shared/effect.ts';
+import type { ReloadedConfig } from './shared/input.ts';
+import type { NodeState } from './shared/node-state.ts';
 
 function reload(node: NodeState, changes: Partial<ReloadedConfig>): Effects {
   const { heartbeatTimeoutMs, electionTimeoutMs, trailingLogs } = node.config;

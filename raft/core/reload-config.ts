@@ -1,7 +1,7 @@
 import { RaftState } from '../state.ts';
 import { resetElectionTimeout } from './election/election.ts';
-import type { Handler } from './handler.ts';
 import { sendHeartbeat } from './replication/heartbeat.ts';
+import type { Handler } from './shared/handler.ts';
 
 /**
  * Applies new config values. Running timers keep their deadlines and use the new values when next

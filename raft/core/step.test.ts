@@ -25,9 +25,9 @@ import {
   TimeoutNowRequest,
 } from '../ports/messages.ts';
 import { RaftState } from '../state.ts';
-import { applyCommitted } from './apply.ts';
-import { Effects } from './effect.ts';
-import type { MainInput } from './input.ts';
+import { applyCommitted } from './log/apply.ts';
+import { Effects } from './shared/effect.ts';
+import type { MainInput } from './shared/input.ts';
 
 describe('a node', () => {
   it('starts as a follower with a heartbeat timer', () => {

@@ -42,7 +42,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'sole-voter-keeps-committing',
     title: 'a former sole voter also commits the entries after its change alone',
-    file: 'raft/core/replication/commitment.ts',
+    file: 'raft/core/shared/commitment.ts',
     find: 'Math.min(index, this.#matchIndexes.get(server) ?? 0)',
     replace: '(this.#matchIndexes.get(server) ?? 0)',
     search: 'raft',
@@ -51,17 +51,17 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'sole-voter-commits-before-sync',
     title: 'a sole voter commits its change before the entry is durable',
-    file: 'raft/core/replication/commitment.ts',
+    file: 'raft/core/shared/commitment.ts',
     find: 'Math.min(index, this.#matchIndexes.get(server) ?? 0)',
     replace: 'index',
     search: 'raft',
-    test: 'raft/core/replication/commitment.test.ts',
+    test: 'raft/core/shared/commitment.test.ts',
   },
   {
     name: 'no-guard-before-snapshot',
     // Breaks invariant 40: never campaign from a replayed configuration
     title: 'an empty server may campaign from the configuration in its first snapshot',
-    file: 'raft/core/snapshot/install-snapshot.ts',
+    file: 'raft/core/receive/install-snapshot.ts',
     find: 'updateCampaignGuard(node, { term: request.term, commitIndex: null }, out);',
     replace: '',
     search: 'raft',
@@ -107,11 +107,11 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'deleted-configuration-stays',
     title: 'a configuration stays active if it is the first truncated entry',
-    file: 'raft/core/membership/configuration-entries.ts',
+    file: 'raft/core/log/configuration-entries.ts',
     find: 'configurations.latestIndex < from',
     replace: 'configurations.latestIndex <= from',
     search: 'raft',
-    test: 'raft/core/replication/append-entries.test.ts',
+    test: 'raft/core/receive/append-entries.test.ts',
   },
   {
     name: 'wiped-server-still-counts',

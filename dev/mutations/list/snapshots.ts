@@ -6,11 +6,11 @@ export const snapshotMutants: readonly Mutant[] = [
     name: 'conflicting-log-kept',
     // Breaks invariant 8: install snapshots atomically
     title: 'a log that conflicts with an installed snapshot is retained',
-    file: 'raft/core/snapshot/install-snapshot.ts',
+    file: 'raft/core/receive/install-snapshot.ts',
     find: 'keepsSuffix = node.terms.termAt(index) === term',
     replace: 'keepsSuffix = node.terms.lastIndex >= index',
     search: 'raft',
-    test: 'raft/core/snapshot/install-snapshot.test.ts',
+    test: 'raft/core/receive/install-snapshot.test.ts',
   },
   {
     name: 'restore-without-quorum',
@@ -53,7 +53,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'restore-flag-never-expires',
     title: 'a follower waits forever for a leader that announced a restore',
-    file: 'raft/core/follower.ts',
+    file: 'raft/core/election/follower.ts',
     find: ' && silentMs < node.config.restoreGraceMs',
     replace: '',
     search: 'raft',
@@ -62,7 +62,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'restore-flag-outlives-leader',
     title: 'the restore flag survives a change of leader',
-    file: 'raft/core/role.ts',
+    file: 'raft/core/election/role.ts',
     find: 'node.isLeaderRestoring = false;',
     replace: '',
     search: 'raft',
@@ -71,7 +71,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'restore-flag-without-pre-vote',
     title: 'a follower without pre-vote honors the restore flag',
-    file: 'raft/core/follower.ts',
+    file: 'raft/core/election/follower.ts',
     find: 'node.config.preVote && heartbeat',
     replace: 'heartbeat',
     search: 'raft',

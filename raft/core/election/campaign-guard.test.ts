@@ -18,8 +18,8 @@ import { Configuration } from '../../configuration.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
 import { InstallSnapshotRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { Effects } from '../effect.ts';
-import { lastEntryOf, type NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import { lastEntryOf, type NodeState } from '../shared/node-state.ts';
 import { isReplaying } from './campaign-guard.ts';
 
 /** The first entry of a cluster that server a bootstrapped alone. */

@@ -19,8 +19,8 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 /** The leader in all of these tests. */
 const LEADER = 'b';

@@ -24,8 +24,8 @@ import {
 import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../../configuration.ts';
 import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesResponse, TimeoutNowResponse } from '../../ports/messages.ts';
-import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
 import { pickServer } from './leadership-transfer.ts';
 
 const REQUEST_ID = 3;

@@ -1,12 +1,12 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { hasVote, type ServerID, votersOf } from '../../configuration.ts';
 import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
-import type { Effects } from '../effect.ts';
-import type { Handler } from '../handler.ts';
-import type { Now } from '../input.ts';
-import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendNow } from '../replication/replication.ts';
-import type { Leadership, Progress, Transfer } from '../state-parts.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { Handler } from '../shared/handler.ts';
+import type { Now } from '../shared/input.ts';
+import { lastIndexOf, type NodeState } from '../shared/node-state.ts';
+import type { Leadership, Progress, Transfer } from '../shared/state-parts.ts';
 import { verifyOutcome } from '../validate/senders.ts';
 
 /** The error for a transfer without an eligible voter. */

@@ -21,8 +21,8 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 function requestPreVote(node: NodeState, from: string, fields: object): Effects {
   const request = new RequestPreVoteRequest({ rpcHeader: headerOf(from), ...fields });

@@ -19,8 +19,8 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestVoteRequest, RequestVoteResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 const REQUEST_ID = 7;
 

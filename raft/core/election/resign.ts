@@ -1,10 +1,10 @@
 import { formatPeer } from '../../configuration.ts';
 import { ErrLeadershipLost } from '../../errors.ts';
-import type { Effects } from '../effect.ts';
-import type { Handler, InputOf, PeerHandler } from '../handler.ts';
-import { hasOtherVoter } from '../node-state.ts';
-import { becomeFollower } from '../role.ts';
-import { MAX_FAILURE_SCALE } from '../timers.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { Handler, InputOf, PeerHandler } from '../shared/handler.ts';
+import { hasOtherVoter } from '../shared/node-state.ts';
+import { MAX_FAILURE_SCALE } from '../shared/timers.ts';
+import { becomeFollower } from './role.ts';
 
 /**
  * Starts stepping down from a peer loop, since the main loop may be blocked on the disk or the FSM.

@@ -16,7 +16,7 @@ import {
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { type RPCHeader, TimeoutNowRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 describe('a server that receives TimeoutNow', () => {
   it('skips pre-vote and requests votes with the leadershipTransfer flag', () => {

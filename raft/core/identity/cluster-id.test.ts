@@ -17,7 +17,7 @@ import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 import { firstNoopData, recoveredClusterID } from './cluster-id.ts';
 
 const X = '0123456789abcdef';

@@ -4,9 +4,9 @@ import type { Configuration } from '../../configuration.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import type { RPCHeader } from '../../ports/messages.ts';
 import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
-import type { Effects } from '../effect.ts';
-import { type NodeState, setClusterID, setProposedClusterID } from '../node-state.ts';
-import type { ClusterID, Progress, ProposedClusterID } from '../state-parts.ts';
+import type { Effects } from '../shared/effect.ts';
+import { type NodeState, setClusterID, setProposedClusterID } from '../shared/node-state.ts';
+import type { ClusterID, Progress, ProposedClusterID } from '../shared/state-parts.ts';
 
 const PREFIX = 'cluster-id=';
 const NOOP_DATA = new RegExp(`^${PREFIX}([0-9a-f]{${CLUSTER_ID_LENGTH}})$`);

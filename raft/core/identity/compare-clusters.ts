@@ -1,5 +1,5 @@
 /** Compares cluster IDs for code that has no node to apply the identity rule with. */
-import type { ClusterID } from '../state-parts.ts';
+import type { ClusterID } from '../shared/state-parts.ts';
 
 /** What two cluster IDs prove. If either is missing, they prove nothing. */
 export function compareClusters(one: ClusterID, other: ClusterID): 'same' | 'other' | 'unknown' {

@@ -17,7 +17,7 @@ import {
   RequestVoteRequest,
 } from '../../ports/messages.ts';
 import { isReplaying } from '../election/campaign-guard.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 import { receiveVoters } from './emptied-voters.ts';
 
 /** Delivers entry 2 of term 2 from the leader b. */

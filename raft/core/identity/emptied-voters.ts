@@ -16,10 +16,10 @@ import type {
   RPCHeader,
   WithRPCHeader,
 } from '../../ports/messages.ts';
-import type { Effects } from '../effect.ts';
-import { isBehind, type NodeState } from '../node-state.ts';
-import type { Readmission } from '../progress-parts.ts';
-import type { Progress } from '../state-parts.ts';
+import type { Effects } from '../shared/effect.ts';
+import { isBehind, type NodeState } from '../shared/node-state.ts';
+import type { Readmission } from '../shared/progress-parts.ts';
+import type { Progress } from '../shared/state-parts.ts';
 import { decodeLists, encodeLists, NO_LISTS } from './known-servers.ts';
 import { newerLeftOut } from './left-out.ts';
 import { updateKnown } from './update-known.ts';

@@ -33,8 +33,8 @@ import {
   InstallSnapshotRequest,
   type RPCHeader,
 } from '../../ports/messages.ts';
-import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
 import { appendHeader } from './emptied-voters.ts';
 
 const sendsTo = (out: Effects, id: string): boolean =>

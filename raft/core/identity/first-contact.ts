@@ -15,11 +15,11 @@ import {
   type ServerID,
 } from '../../configuration.ts';
 import type { AppendEntriesResponse } from '../../ports/messages.ts';
-import type { Effects } from '../effect.ts';
-import type { Handler } from '../handler.ts';
-import { lastIndexOf, type NodeState } from '../node-state.ts';
-import { requestNoop } from '../request-noop.ts';
-import type { Leadership, Progress } from '../state-parts.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { Handler } from '../shared/handler.ts';
+import { lastIndexOf, type NodeState } from '../shared/node-state.ts';
+import { requestNoop } from '../shared/request-noop.ts';
+import type { Leadership, Progress } from '../shared/state-parts.ts';
 import { type Reply, unknownDataReason } from './joining-data.ts';
 import { unlessEmpty } from './known-servers.ts';
 import { isLeftOut, withoutLeftOut } from './left-out.ts';

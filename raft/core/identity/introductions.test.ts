@@ -9,7 +9,7 @@ import {
   RequestVoteRequest,
   type RPCRequest,
 } from '../../ports/messages.ts';
-import { type NodeState, setClusterID } from '../node-state.ts';
+import { type NodeState, setClusterID } from '../shared/node-state.ts';
 import { requestSenderError } from '../validate/senders.ts';
 import { introduce } from './introductions.ts';
 import { offerRoll } from './roster.ts';

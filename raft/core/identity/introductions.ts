@@ -6,10 +6,10 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { MAX_SERVERS, serverOf } from '../../configuration.ts';
 import type { PeerName } from '../../ports/transport.ts';
-import type { EffectOf, Effects } from '../effect.ts';
-import type { Handler } from '../handler.ts';
-import type { NodeState } from '../node-state.ts';
-import type { Shown } from '../state-parts.ts';
+import type { EffectOf, Effects } from '../shared/effect.ts';
+import type { Handler } from '../shared/handler.ts';
+import type { NodeState } from '../shared/node-state.ts';
+import type { Shown } from '../shared/state-parts.ts';
 import { isSamePlace } from './moves.ts';
 import { clusterIDIn, judge } from './rule.ts';
 

@@ -26,8 +26,8 @@ import {
 } from '../../configuration.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
-import type { Effects } from '../effect.ts';
-import { type NodeState, setClusterID } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import { type NodeState, setClusterID } from '../shared/node-state.ts';
 import { requestSenderError } from '../validate/senders.ts';
 
 const X = '0123456789abcdef';

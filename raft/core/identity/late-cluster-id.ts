@@ -8,10 +8,10 @@
 import type { ServerID } from '../../configuration.ts';
 import { LogType } from '../../ports/log.ts';
 import type { RPCHeader } from '../../ports/messages.ts';
-import type { Effects } from '../effect.ts';
-import type { Proposal } from '../input.ts';
-import type { NodeState } from '../node-state.ts';
-import type { ClusterID, Leadership, Progress } from '../state-parts.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { Proposal } from '../shared/input.ts';
+import type { NodeState } from '../shared/node-state.ts';
+import type { ClusterID, Leadership, Progress } from '../shared/state-parts.ts';
 import { clusterIDData, clusterIDOf } from './cluster-id.ts';
 
 const SEE = 'docs/migration/mixed-clusters.md#wait-for-the-cluster-id';

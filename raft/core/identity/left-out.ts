@@ -6,7 +6,7 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { inConfiguration, type ServerID } from '../../configuration.ts';
 import type { RPCHeader, RPCRequest } from '../../ports/messages.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 import { decodeLists, encodeLists, type LeftOut, NO_LISTS } from './known-servers.ts';
 
 /** Returns true if a recovery has left out this ID, and no leader has found its server empty. */

@@ -12,7 +12,7 @@ import {
 import { encodeConfiguration } from '../../../index.ts';
 import { LogType } from '../../ports/log.ts';
 import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 import { compareEntries, entriesToCompare } from './log-comparison.ts';
 
 /** Creates a server with 20 entries whose configuration contains only itself and b. */

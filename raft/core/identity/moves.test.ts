@@ -25,10 +25,10 @@ import {
   withAddress,
 } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
-import type { Effects } from '../effect.ts';
-import { trackEntries, truncateLog } from '../membership/configuration-entries.ts';
-import type { NodeState } from '../node-state.ts';
-import { NO_MOVES } from '../quorum.ts';
+import { trackEntries, truncateLog } from '../log/configuration-entries.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
+import { NO_MOVES } from '../shared/quorum.ts';
 import { appendHeader } from './emptied-voters.ts';
 import { decodeLists } from './known-servers.ts';
 import { moveIndexOf, movesOf } from './moves.ts';

@@ -14,9 +14,8 @@ import {
   withAddress,
 } from '../../configuration.ts';
 import type { PeerName } from '../../ports/transport.ts';
-import type { NodeState } from '../node-state.ts';
-import { majorityOf } from '../quorum.ts';
-import type { Roll, Roster } from '../replication/peer-addresses.ts';
+import type { NodeState } from '../shared/node-state.ts';
+import { majorityOf } from '../shared/quorum.ts';
 import { introduce } from './introductions.ts';
 import {
   formerAddress,
@@ -25,6 +24,7 @@ import {
   listedElsewhere,
   movedVoters,
 } from './moves.ts';
+import type { Roll, Roster } from './peer-addresses.ts';
 
 /** Longer than the wait for the next candidacy. An operator's word must not outlast its command. */
 const OFFER_TIMEOUTS = 2;

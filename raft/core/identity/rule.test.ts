@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { newNode } from '../../../dev/fixtures/core.ts';
-import { type NodeState, setClusterID, setProposedClusterID } from '../node-state.ts';
-import type { Shown } from '../state-parts.ts';
+import { type NodeState, setClusterID, setProposedClusterID } from '../shared/node-state.ts';
+import type { Shown } from '../shared/state-parts.ts';
 import { judge, type Verdict } from './rule.ts';
 
 const [X, Y] = ['0123456789abcdef', 'fedcba9876543210'];

@@ -29,7 +29,7 @@ import {
   TimeoutNowResponse,
 } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { MainInput } from '../input.ts';
+import type { MainInput } from '../shared/input.ts';
 import { isSameServer } from './sender-identity.ts';
 
 /** The header sent by a legacy Go server, which has no ID. */

@@ -1,8 +1,8 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
 import type { RPCRequest, WithRPCHeader } from '../../ports/messages.ts';
 import type { PeerName } from '../../ports/transport.ts';
-import type { NodeState, Self } from '../node-state.ts';
-import type { Shown } from '../state-parts.ts';
+import type { NodeState, Self } from '../shared/node-state.ts';
+import type { Shown } from '../shared/state-parts.ts';
 import { clusterIDIn } from './rule.ts';
 
 /**

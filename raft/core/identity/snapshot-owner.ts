@@ -2,7 +2,7 @@
 import { Configuration, type ServerID } from '../../configuration.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
-import type { ClusterID } from '../state-parts.ts';
+import type { ClusterID } from '../shared/state-parts.ts';
 import { lineageAfterLoss, lineageOf, recoveredClusterID } from './cluster-id.ts';
 
 /** What a server knows about its own snapshots. */

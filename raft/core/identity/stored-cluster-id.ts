@@ -1,6 +1,6 @@
 /** Decides which cluster a server's stored data belongs to, and what it means if it names none. */
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
-import type { ClusterID } from '../state-parts.ts';
+import type { ClusterID } from '../shared/state-parts.ts';
 
 /** A snapshot or a recovery request. */
 type Source = Pick<SnapshotMeta, 'clusterID'>;

@@ -13,8 +13,8 @@ import {
   type ServerID,
 } from '../../configuration.ts';
 import type { PeerName } from '../../ports/transport.ts';
-import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
 import { unlessEmpty } from './known-servers.ts';
 import { updateKnown } from './update-known.ts';
 

@@ -17,7 +17,7 @@ import {
   runMainLoop,
 } from '../../../dev/fixtures/new-server.ts';
 import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 function failure(text: RegExp) {
   const message = expect.stringMatching(text);

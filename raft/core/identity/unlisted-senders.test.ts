@@ -3,7 +3,7 @@ import { appendRequestFrom, headerOf, newNode, step } from '../../../dev/fixture
 import { CLUSTER } from '../../../dev/fixtures/new-server.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { RequestPreVoteRequest } from '../../ports/messages.ts';
-import { type NodeState, setClusterID } from '../node-state.ts';
+import { type NodeState, setClusterID } from '../shared/node-state.ts';
 
 const OTHER = 'fedcba9876543210';
 

@@ -6,8 +6,8 @@
 import { serverOf } from '../../configuration.ts';
 import type { RPCRequest } from '../../ports/messages.ts';
 import type { PeerName } from '../../ports/transport.ts';
-import type { Effects } from '../effect.ts';
-import { isBehind, lastEntryOf, type NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import { isBehind, lastEntryOf, type NodeState } from '../shared/node-state.ts';
 import { judge } from './rule.ts';
 import { shownBy } from './sender-identity.ts';
 import { updateKnown } from './update-known.ts';

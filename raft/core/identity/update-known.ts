@@ -1,5 +1,5 @@
-import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
 import type { KnownServers } from './known-servers.ts';
 
 /** Applies a change to the known servers, and saves them if they differ. */

@@ -24,7 +24,7 @@ import {
   serverOf,
 } from '../../configuration.ts';
 import { ErrLeadershipLost, ErrLeadershipTransferInProgress } from '../../errors.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 const NEWER = { lastLog: 1, term: 9 };
 

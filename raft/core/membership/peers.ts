@@ -1,13 +1,13 @@
 /** Keeps a leader's replication state in line with its configuration. */
 import { inConfiguration, type Server } from '../../configuration.ts';
-import type { Effects } from '../effect.ts';
 import { awaitsCheck, holdUntilAdded } from '../identity/first-contact.ts';
 import { isUnfound } from '../identity/unfound.ts';
-import type { Now } from '../input.ts';
-import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { drainReplication, endReplication } from '../replication/replication.ts';
-import { type Leadership, Progress } from '../state-parts.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { Now } from '../shared/input.ts';
+import { lastIndexOf, type NodeState } from '../shared/node-state.ts';
+import { type Leadership, Progress } from '../shared/state-parts.ts';
 import { catchUpOf, finishCatchUp, serverNotReadyError } from './new-server.ts';
 
 const UNFOUND =

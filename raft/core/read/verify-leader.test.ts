@@ -19,9 +19,9 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../../configuration.ts';
 import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
-import type { EffectOf, Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
-import { PendingReads } from '../state-parts.ts';
+import type { EffectOf, Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
+import { PendingReads } from '../shared/state-parts.ts';
 
 /** Creates a leader with commit index 2 and no heartbeats in flight. */
 function idle(servers = voters('a', 'b', 'c')): NodeState {

@@ -15,9 +15,9 @@ import {
 import { utf8 } from '../../../internal/bytes.ts';
 import { isHeartbeat } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { EffectOf, Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
-import type { Progress } from '../state-parts.ts';
+import type { EffectOf, Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
+import type { Progress } from '../shared/state-parts.ts';
 
 interface HeartbeatFixture {
   readonly node: NodeState;

@@ -19,9 +19,9 @@ import {
   stepPeerLoop,
   voters,
 } from '../../../dev/fixtures/core.ts';
-import { Effects } from '../effect.ts';
 import { appendHeader } from '../identity/emptied-voters.ts';
 import { decodeLists } from '../identity/known-servers.ts';
+import { Effects } from '../shared/effect.ts';
 import { returnToProbe } from './replication.ts';
 
 /** Creates a five-voter leader, with heartbeats sent before and after b acknowledges entry 2. */

@@ -19,7 +19,7 @@ import { Timestamp } from '../../../internal/time/timestamp.ts';
 import { ErrNotLeader } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';
-import { Effects } from '../effect.ts';
+import { Effects } from '../shared/effect.ts';
 import { stepMain } from '../step.ts';
 
 describe('a proposal', () => {

@@ -18,10 +18,10 @@ import {
   stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { InstallSnapshotResponse } from '../../ports/messages.ts';
-import type { EffectOf, Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
-import type { Progress } from '../state-parts.ts';
-import { TermIndex } from '../term-index.ts';
+import type { EffectOf, Effects } from '../shared/effect.ts';
+import type { NodeState } from '../shared/node-state.ts';
+import type { Progress } from '../shared/state-parts.ts';
+import { TermIndex } from '../shared/term-index.ts';
 
 /** Creates a leader of {a, b, c} whose first request to b, the no-op after `log`, is in flight. */
 function leader(options: Parameters<typeof newNode>[0] = {}) {

@@ -12,7 +12,7 @@ import {
   stepPeerLoop,
 } from '../../../dev/fixtures/core.ts';
 import { InstallSnapshotResponse } from '../../ports/messages.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 /** Creates a node with entries 1 to 10 applied and `trailingLogs` set to 2. */
 function node(options: Parameters<typeof newNode>[0] = {}): NodeState {

@@ -11,9 +11,9 @@
  */
 
 import { moveIndexOf } from '../identity/moves.ts';
-import type { Proposal } from '../input.ts';
-import { configurationProposal } from '../membership/configuration-entries.ts';
-import type { NodeState } from '../node-state.ts';
+import { configurationProposal } from '../log/configuration-entries.ts';
+import type { Proposal } from '../shared/input.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 /** Returns the entries that follow a leader's no-op. Call it before the no-op is appended. */
 export function repeatedConfiguration(node: NodeState): Proposal[] {

@@ -27,8 +27,8 @@ import {
   ErrNotLeader,
 } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
-import type { Effects } from '../effect.ts';
-import type { CoreConfig, NodeState } from '../node-state.ts';
+import type { Effects } from '../shared/effect.ts';
+import type { CoreConfig, NodeState } from '../shared/node-state.ts';
 
 const REQUEST_ID = 7;
 const META = { version: 1, index: 50, size: 100 };

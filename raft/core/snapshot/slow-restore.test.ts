@@ -17,8 +17,8 @@ import {
 import { ErrLeadershipLost } from '../../errors.ts';
 import { AppendEntriesResponse, RequestPreVoteRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { EffectOf, Effects } from '../effect.ts';
-import type { CoreConfig, NodeState } from '../node-state.ts';
+import type { EffectOf, Effects } from '../shared/effect.ts';
+import type { CoreConfig, NodeState } from '../shared/node-state.ts';
 
 const RESTORE_ID = 7;
 const VERIFY_ID = 8;

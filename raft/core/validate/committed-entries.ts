@@ -2,7 +2,7 @@ import { assert } from '../../../internal/assert.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { senderOf } from '../identity/sender-identity.ts';
-import { type NodeState, termOf } from '../node-state.ts';
+import { type NodeState, termOf } from '../shared/node-state.ts';
 
 /** Entries up to this index are committed, or belong to a user restore that may still commit. */
 function lastProtectedIndex(node: NodeState): number {

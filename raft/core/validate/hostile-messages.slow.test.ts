@@ -26,8 +26,8 @@ import {
   RequestVoteResponse,
   TimeoutNowRequest,
 } from '../../ports/messages.ts';
-import type { MainInput } from '../input.ts';
-import { type NodeState, termOf } from '../node-state.ts';
+import type { MainInput } from '../shared/input.ts';
+import { type NodeState, termOf } from '../shared/node-state.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
 /** Mostly values near the node's own terms and indexes, with occasional extremes. */

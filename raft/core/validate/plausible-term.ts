@@ -1,5 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 /**
  * The largest plausible term increase: a hundred elections per second for eleven days, or one per

@@ -14,9 +14,9 @@ import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
 import { leftOutError } from '../identity/left-out.ts';
 import { clusterIDIn, judge } from '../identity/rule.ts';
 import { isSameServer, legacyAddressOf, shownBy } from '../identity/sender-identity.ts';
-import type { RPCOutcome } from '../input.ts';
-import { isBehind, type NodeState } from '../node-state.ts';
-import type { Shown } from '../state-parts.ts';
+import type { RPCOutcome } from '../shared/input.ts';
+import { isBehind, type NodeState } from '../shared/node-state.ts';
+import type { Shown } from '../shared/state-parts.ts';
 import { implausibleTermError } from './plausible-term.ts';
 
 /** The error for a message from another cluster. */

@@ -12,7 +12,7 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 /** Sends one entry in term 3 and returns whether the node accepted it. */
 function accepts(node: NodeState, from: string, address = `${from}:1`): boolean {

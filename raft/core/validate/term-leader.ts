@@ -4,7 +4,7 @@ import { inConfiguration } from '../../configuration.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import { senderOf } from '../identity/sender-identity.ts';
-import type { NodeState } from '../node-state.ts';
+import type { NodeState } from '../shared/node-state.ts';
 
 /**
  * Returns an error if the sender is a second leader in the current term (§5.2), or null. This can

@@ -4,7 +4,7 @@ import { ExtendedHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { logOf } from '../../../dev/fixtures/runtime.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { TermIndex, type TermRun } from '../../core/term-index.ts';
+import { TermIndex, type TermRun } from '../../core/shared/term-index.ts';
 import { readTermIndex, readTermsAtStartup } from './read-term-index.ts';
 
 /** Builds a log starting at `first`, with one run of entries per term and an optional gap. */

@@ -1,6 +1,6 @@
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { TermIndex } from '../../core/term-index.ts';
+import { TermIndex } from '../../core/shared/term-index.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
 import {
   NEEDED_SNAPSHOT,

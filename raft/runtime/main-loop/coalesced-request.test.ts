@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
-import type { MainInput } from '../../core/input.ts';
+import type { MainInput } from '../../core/shared/input.ts';
 import { ErrLeadershipLost, ErrRaftShutdown } from '../../errors.ts';
 import { SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';

@@ -1,8 +1,8 @@
 import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { yieldIfDue } from '../../../internal/time/turn-budget.ts';
 import { isPromiseLike } from '../../../internal/type-guards.ts';
-import type { MainInput } from '../../core/input.ts';
-import type { RequestID } from '../../core/state-parts.ts';
+import type { MainInput } from '../../core/shared/input.ts';
+import type { RequestID } from '../../core/shared/state-parts.ts';
 import { ErrEnqueueTimeout, ErrRaftShutdown } from '../../errors.ts';
 import type { SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';

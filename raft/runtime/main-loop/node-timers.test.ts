@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { newContext } from '../../../dev/fixtures/context.ts';
 import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
 import { VirtualTime } from '../../../dev/fixtures/runtime.ts';
-import type { MainInput, PeerInput } from '../../core/input.ts';
+import type { MainInput, PeerInput } from '../../core/shared/input.ts';
 import { NodeTimers } from './node-timers.ts';
 
 function setUp() {

@@ -1,6 +1,6 @@
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
-import type { TimerRequest } from '../../core/effect.ts';
-import type { TimerName } from '../../core/timers.ts';
+import type { TimerRequest } from '../../core/shared/effect.ts';
+import type { TimerName } from '../../core/shared/timers.ts';
 import type { NodeContext } from '../shared/context.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { RaftError } from '../../../internal/raft-error.ts';
-import type { PeerInput } from '../../core/input.ts';
-import type { Progress } from '../../core/state-parts.ts';
+import type { PeerInput } from '../../core/shared/input.ts';
+import type { Progress } from '../../core/shared/state-parts.ts';
 import { TRUST_CHANGED } from '../../failure.ts';
 import { PeerFailures } from './peer-failures.ts';
 

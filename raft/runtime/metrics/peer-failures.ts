@@ -1,5 +1,5 @@
-import type { PeerInput } from '../../core/input.ts';
-import type { Progress } from '../../core/state-parts.ts';
+import type { PeerInput } from '../../core/shared/input.ts';
+import type { Progress } from '../../core/shared/state-parts.ts';
 import { ErrPipelineShutdown, hasCode } from '../../errors.ts';
 import { type Reason, reasonOf, TRUST_CHANGED } from '../../failure.ts';
 

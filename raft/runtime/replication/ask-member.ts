@@ -1,4 +1,4 @@
-import type { EffectOf } from '../../core/effect.ts';
+import type { EffectOf } from '../../core/shared/effect.ts';
 import { probeRequest } from '../../ports/messages.ts';
 import type { NodeContext } from '../shared/context.ts';
 

@@ -2,7 +2,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { requireSync } from '../../../internal/callbacks.ts';
 import { invalidConfig } from '../../../internal/checks.ts';
 import { type Config, DEFAULT_RESTORE_GRACE_MS } from '../../config.ts';
-import type { CoreConfig, Self } from '../../core/node-state.ts';
+import type { CoreConfig, Self } from '../../core/shared/node-state.ts';
 import { capabilitiesOf } from '../../fsm-capabilities.ts';
 import { type FSM, receivesConfigurations } from '../../ports/fsm.ts';
 import type { LogStore } from '../../ports/log.ts';

@@ -1,5 +1,5 @@
 import { hasVote, votersOf } from '../../configuration.ts';
-import type { NodeState } from '../../core/node-state.ts';
+import type { NodeState } from '../../core/shared/node-state.ts';
 import { RaftState } from '../../state.ts';
 
 /** Tells a server that catches up after its start from one that its cluster depends on. */

@@ -1,6 +1,6 @@
 import { assert } from '../../../internal/assert.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
-import type { RequestID } from '../../core/state-parts.ts';
+import type { RequestID } from '../../core/shared/state-parts.ts';
 import { asError } from '../../errors.ts';
 import type { EntryFuture } from '../../future.ts';
 import { NODE_LIMITS } from './node-limits.ts';

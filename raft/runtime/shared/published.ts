@@ -1,4 +1,4 @@
-import { lastIndexOf, type NodeState } from '../../core/node-state.ts';
+import { lastIndexOf, type NodeState } from '../../core/shared/node-state.ts';
 import { RaftState } from '../../state.ts';
 
 /**

@@ -7,7 +7,7 @@ import {
   termToAdopt,
   wasGivenUp,
 } from '../../core/identity/snapshot-owner.ts';
-import type { ClusterID } from '../../core/state-parts.ts';
+import type { ClusterID } from '../../core/shared/state-parts.ts';
 import type { SnapshotMeta, SnapshotStore } from '../../ports/snapshot.ts';
 import {
   IDENTITY,

@@ -5,10 +5,10 @@ import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { TaskGroup } from '../../../internal/task-group.ts';
 import { QUORATE } from '../../../internal/text.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
-import type { EffectOf } from '../../core/effect.ts';
-import type { RPCOutcome } from '../../core/input.ts';
-import { hasOtherVoter, termOf } from '../../core/node-state.ts';
-import type { Progress } from '../../core/state-parts.ts';
+import type { EffectOf } from '../../core/shared/effect.ts';
+import type { RPCOutcome } from '../../core/shared/input.ts';
+import { hasOtherVoter, termOf } from '../../core/shared/node-state.ts';
+import type { Progress } from '../../core/shared/state-parts.ts';
 import {
   asError,
   CORRUPTION_ADVICE,

@@ -1,6 +1,6 @@
 /** Applies the rules of `retention-rules.ts` to a node's log. */
 import { onAbort } from '../../../internal/abort.ts';
-import type { LogRetention } from '../../core/input.ts';
+import type { LogRetention } from '../../core/shared/input.ts';
 import { asError } from '../../errors.ts';
 import type { NodeContext } from '../shared/context.ts';
 import { lastOldIndexOf } from './gather-facts.ts';

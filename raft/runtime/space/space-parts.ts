@@ -1,4 +1,4 @@
-import type { LogRetention } from '../../core/input.ts';
+import type { LogRetention } from '../../core/shared/input.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { SnapshotLoop, StoredSnapshot } from '../snapshot/snapshot-loop.ts';
 

@@ -1,4 +1,4 @@
-import type { Proposal } from '../../core/input.ts';
+import type { Proposal } from '../../core/shared/input.ts';
 import { LogType } from '../../ports/log.ts';
 
 /** Urgent commands may exceed the room by this share of the reserve. A follower allows for that. */

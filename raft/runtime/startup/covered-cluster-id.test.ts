@@ -4,7 +4,7 @@ import { CLUSTER } from '../../../dev/fixtures/new-server.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { InmemStore } from '../../../store/inmem-store.ts';
-import { TermIndex } from '../../core/term-index.ts';
+import { TermIndex } from '../../core/shared/term-index.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import { findCoveredClusterID } from './covered-cluster-id.ts';
 

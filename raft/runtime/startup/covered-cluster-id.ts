@@ -1,6 +1,6 @@
 import { parseProposedClusterID } from '../../core/identity/cluster-id.ts';
-import type { ProposedClusterID } from '../../core/state-parts.ts';
-import type { TermIndex } from '../../core/term-index.ts';
+import type { ProposedClusterID } from '../../core/shared/state-parts.ts';
+import type { TermIndex } from '../../core/shared/term-index.ts';
 import { ErrLogNotFound, hasCode } from '../../errors.ts';
 import { isConfigurationTracking, type Log, type LogStore } from '../../ports/log.ts';
 import { scanLog } from '../log/scan-log.ts';

@@ -1,6 +1,6 @@
 import { type Configuration, inConfiguration } from '../../configuration.ts';
 import { KNOWN_SERVERS, type KnownServers, NO_LISTS } from '../../core/identity/known-servers.ts';
-import type { Configurations } from '../../core/node-state.ts';
+import type { Configurations } from '../../core/shared/node-state.ts';
 import { readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
 
 /**

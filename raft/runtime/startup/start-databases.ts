@@ -1,7 +1,7 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { QUORATE } from '../../../internal/text.ts';
-import type { TermIndex } from '../../core/term-index.ts';
+import type { TermIndex } from '../../core/shared/term-index.ts';
 import { type Positions, readCheckpoint } from '../../durable/checkpoint-format.ts';
 import type { Database } from '../../durable/database.ts';
 import { indexOf, positionAfter } from '../../durable/position.ts';

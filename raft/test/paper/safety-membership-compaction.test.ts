@@ -25,8 +25,8 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
-import { isBlockingEffect } from '../../core/effect.ts';
-import type { NodeState } from '../../core/node-state.ts';
+import { isBlockingEffect } from '../../core/shared/effect.ts';
+import type { NodeState } from '../../core/shared/node-state.ts';
 import { LogType } from '../../ports/log.ts';
 import { RequestPreVoteRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';

@@ -12,8 +12,8 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { ExtendedHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { logOf, TestCluster } from '../../../dev/fixtures/runtime.ts';
-import type { Effects } from '../../core/effect.ts';
-import { type NodeState, termOf } from '../../core/node-state.ts';
+import type { Effects } from '../../core/shared/effect.ts';
+import { type NodeState, termOf } from '../../core/shared/node-state.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 

@@ -24,8 +24,8 @@ import {
 import { Gate, TestCluster } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
-import type { EffectOf, Effects } from '../../core/effect.ts';
-import type { MainInput } from '../../core/input.ts';
+import type { EffectOf, Effects } from '../../core/shared/effect.ts';
+import type { MainInput } from '../../core/shared/input.ts';
 import {
   AppendEntriesRequest,
   InstallSnapshotRequest,
