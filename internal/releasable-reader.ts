@@ -1,4 +1,4 @@
-import { markPrivateStream, recordMethods } from './ownership.ts';
+import { markPrivateStream, recordMethods } from './memory/ownership.ts';
 import { RaftError } from './raft-error.ts';
 import { hasMethod } from './type-guards.ts';
 

@@ -1,5 +1,5 @@
 import { assertOptions, describe, throwInvalid } from './checks.ts';
-import { assertNotFreed } from './free-buffer.ts';
+import { assertNotFreed } from './memory/free-buffer.ts';
 import { RaftError, type RaftErrorCode } from './raft-error.ts';
 import { isBytes } from './type-guards.ts';
 

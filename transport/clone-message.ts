@@ -1,4 +1,4 @@
-import { unpooledCopy } from '../internal/slab.ts';
+import { unpooledCopy } from '../internal/memory/slab.ts';
 import { isBytes } from '../internal/type-guards.ts';
 import { cloneLog } from '../raft/ports/log.ts';
 

@@ -1,5 +1,5 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { fillYoungHeap } from '../internal/gc.ts';
+import { fillYoungHeap } from '../internal/memory/gc.ts';
 import { asError } from '../raft/errors.ts';
 import type { Log } from '../raft/ports/log.ts';
 import type { SnapshotSink } from '../raft/ports/snapshot.ts';

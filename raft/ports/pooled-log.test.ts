@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Block } from '../../internal/block-pool.ts';
+import { Block } from '../../internal/memory/block-pool.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import { copyLog, newLog } from './log.ts';
 import { copyForFSM, PooledLog, payloadBytesOf, toPlainLog } from './pooled-log.ts';

@@ -1,5 +1,5 @@
 import { utf8 } from '../../internal/bytes.ts';
-import { allocate } from '../../internal/slab.ts';
+import { allocate } from '../../internal/memory/slab.ts';
 import {
   corrupt,
   decodeJSON,

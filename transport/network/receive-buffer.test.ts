@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { Block } from '../../internal/block-pool.ts';
 import { concatBytes } from '../../internal/bytes.ts';
+import { Block } from '../../internal/memory/block-pool.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 
 function bytes(length: number, first: number): Uint8Array {

@@ -1,8 +1,8 @@
+import { copyEntryData, pooledCopy } from '../../internal/memory/slab.ts';
 import type { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
 import { MsgpackError } from '../../internal/msgpack/error.ts';
 import { type Draft, type Field, Struct } from '../../internal/msgpack/struct.ts';
-import { copyEntryData, pooledCopy } from '../../internal/slab.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { isLogType, type Log, LogType } from '../../raft/ports/log.ts';
 import { PooledLog } from '../../raft/ports/pooled-log.ts';

@@ -1,4 +1,4 @@
-import { markPrivateStream, recordMethods } from '../../internal/ownership.ts';
+import { markPrivateStream, recordMethods } from '../../internal/memory/ownership.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import {
   guardedHandler,

@@ -2,7 +2,7 @@ import { concatBytes, wellFormed } from '../../../internal/bytes.ts';
 import { readValue } from '../../../internal/codec/read-value.ts';
 import type { ValueLimits } from '../../../internal/codec/value-format.ts';
 import { writeValue } from '../../../internal/codec/write-value.ts';
-import { freeBuffer } from '../../../internal/free-buffer.ts';
+import { freeBuffer } from '../../../internal/memory/free-buffer.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { ReceiveBuffer } from '../../../transport/portable.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { detach, freedBytes } from '../../../dev/fixtures/freed-buffers.ts';
 import { needs } from '../../../dev/fixtures/needs.ts';
-import { markPrivateStream } from '../../../internal/ownership.ts';
+import { markPrivateStream } from '../../../internal/memory/ownership.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import { encodeFrame, FrameReader, freeFrameOf, LONG_BYTES } from '../protocol/frames.ts';
 import { CHUNK_BYTES, rechunk } from './stream-slot.ts';

@@ -7,8 +7,8 @@ import {
 } from '../../../index.ts';
 import { invalidArgument, invalidConfig } from '../../../internal/checks.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
-import { fillYoungHeap } from '../../../internal/gc.ts';
-import { isPrivateStream } from '../../../internal/ownership.ts';
+import { fillYoungHeap } from '../../../internal/memory/gc.ts';
+import { isPrivateStream } from '../../../internal/memory/ownership.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import {
   assertBoolean,

@@ -20,7 +20,7 @@ import {
   RaftState,
   silentLogger,
 } from '../../../index.ts';
-import { MIN_FREED_BYTES } from '../../../internal/free-buffer.ts';
+import { MIN_FREED_BYTES } from '../../../internal/memory/free-buffer.ts';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
-import { freeBuffer } from '../../../internal/free-buffer.ts';
+import { freeBuffer } from '../../../internal/memory/free-buffer.ts';
 import { cliCommand } from '../../../internal/shell-command.ts';
 import { printable, QUORATE } from '../../../internal/text.ts';
 import { asError } from '../../../raft/internal.ts';

@@ -1,8 +1,8 @@
 /** The bodies of an `APPLY` or `CALL` request and of its response; see `docs/maintainers/formats.md`. */
 
 import type { ApplyOutcome } from '../../../index.ts';
+import { allocate } from '../../../internal/memory/slab.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { allocate } from '../../../internal/slab.ts';
 import { assertBytes, assertIndex, oneOf } from '../../../internal/validators.ts';
 import { ChunkedBytes, MultipartResult } from '../../admin/protocol/frames.ts';
 import { WINDOW_LIMITS } from '../../forwarding/send-window.ts';

@@ -1,6 +1,6 @@
 import type { ApplyFuture } from '../../../index.ts';
+import { copyEntryData } from '../../../internal/memory/slab.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { copyEntryData } from '../../../internal/slab.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
 import { asError, errors } from '../../../raft/internal.ts';
 import { decodeBody } from '../../admin/requests/bodies.ts';

@@ -1,7 +1,7 @@
 import type { ApplyOutcome, Timeout } from '../../../index.ts';
 import { abortedBy, onAbort } from '../../../internal/abort.ts';
+import { copyEntryData } from '../../../internal/memory/slab.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { copyEntryData } from '../../../internal/slab.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import {

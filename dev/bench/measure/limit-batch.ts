@@ -1,5 +1,5 @@
+import { copyForUser } from '../../../internal/memory/slab.ts';
 import { Encoder } from '../../../internal/msgpack/encode.ts';
-import { copyForUser } from '../../../internal/slab.ts';
 import { Timestamp } from '../../../internal/time/timestamp.ts';
 import { type Log, LogType, newLog } from '../../../raft/ports/log.ts';
 import { logStruct } from '../../../transport/network/wire-entries.ts';

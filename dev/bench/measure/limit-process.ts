@@ -10,7 +10,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
-import { tuneGC } from '../../../internal/gc.ts';
+import { tuneGC } from '../../../internal/memory/gc.ts';
 import { measureLoad } from '../../processes/peer/bench.ts';
 import { print, serveLines } from '../../processes/peer/lines.ts';
 import { State } from '../../processes/peer/state.ts';

@@ -5,7 +5,7 @@ export const transportMutants: readonly Mutant[] = [
   {
     name: 'shared-receive-buffer',
     title: 'two connections share a buffer for partial messages',
-    file: 'internal/block-pool.ts',
+    file: 'internal/memory/block-pool.ts',
     find: 'get(sizeBytes)?.pop();',
     replace: 'get(sizeBytes)?.at(-1);',
     search: 'raft',

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { logOf } from '../../../dev/fixtures/runtime.ts';
-import { copyEntryData } from '../../../internal/slab.ts';
+import { copyEntryData } from '../../../internal/memory/slab.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { newInmemStore } from '../../../store/inmem-store.ts';
 import type { Log } from '../../ports/log.ts';

@@ -1,4 +1,4 @@
-import { LARGEST_INLINE_BYTES } from '../../../internal/copy-range.ts';
+import { LARGEST_INLINE_BYTES } from '../../../internal/memory/copy-range.ts';
 import type { Log } from '../../ports/log.ts';
 import { PooledLog } from '../../ports/pooled-log.ts';
 

@@ -2,7 +2,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { newNode } from '../../../dev/fixtures/core.ts';
 import { CapturingLogger } from '../../../dev/fixtures/observer/capturing-logger.ts';
 import { VirtualTime } from '../../../dev/fixtures/runtime.ts';
-import type { Collection } from '../../../internal/gc-observer.ts';
+import type { Collection } from '../../../internal/memory/gc-observer.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
 import { GCWatch } from './gc-watch.ts';
 

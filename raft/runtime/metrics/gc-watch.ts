@@ -1,5 +1,5 @@
-import { canTuneGC } from '../../../internal/gc.ts';
-import { type Collection, observeCollections } from '../../../internal/gc-observer.ts';
+import { canTuneGC } from '../../../internal/memory/gc.ts';
+import { type Collection, observeCollections } from '../../../internal/memory/gc-observer.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { asError } from '../../errors.ts';
 import type { NodeContext } from '../shared/context.ts';

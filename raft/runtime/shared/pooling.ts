@@ -1,4 +1,4 @@
-import { isPrivateStream } from '../../../internal/ownership.ts';
+import { isPrivateStream } from '../../../internal/memory/ownership.ts';
 import type { FSMCapabilities } from '../../fsm-capabilities.ts';
 import { TAKES_POOLED_LOGS } from '../../ports/pooled-log.ts';
 import type { NodeDependencies } from './node-dependencies.ts';

@@ -1,5 +1,5 @@
 import { onAbort } from '../../../internal/abort.ts';
-import { markPrivateStream } from '../../../internal/ownership.ts';
+import { markPrivateStream } from '../../../internal/memory/ownership.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { ReleasableReader } from '../../../internal/releasable-reader.ts';
 import { TaskGroup } from '../../../internal/task-group.ts';

@@ -1,5 +1,5 @@
 import { copyBytes } from '../../../internal/bytes.ts';
-import { fillYoungHeap } from '../../../internal/gc.ts';
+import { fillYoungHeap } from '../../../internal/memory/gc.ts';
 import type { LateCalls } from '../../late-calls.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';

@@ -1,5 +1,5 @@
 import { isLaterFormat, unknownVersion } from '../../../../internal/checks.ts';
-import { fillYoungHeap } from '../../../../internal/gc.ts';
+import { fillYoungHeap } from '../../../../internal/memory/gc.ts';
 import { RaftError } from '../../../../internal/raft-error.ts';
 import type { Position, SnapshotItems } from '../../../../typed.ts';
 import { slotsIn } from '../deadlines.ts';

@@ -2,9 +2,9 @@
 // therefore frees each buffer that it has finished with. That is safe only if user code has never seen
 // the buffer, which ownership.ts decides.
 
-import { invalidArgument } from './checks.ts';
-import { isNodeJS } from './is-node-js.ts';
-import { isArrayBuffer } from './type-guards.ts';
+import { invalidArgument } from '../checks.ts';
+import { isNodeJS } from '../is-node-js.ts';
+import { isArrayBuffer } from '../type-guards.ts';
 
 /** The size of a TLS record. A smaller buffer is cheaper to leave to the collector. */
 export const MIN_FREED_BYTES = 16 * 1024;

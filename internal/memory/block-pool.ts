@@ -2,7 +2,7 @@
 // closer (see gc.ts), so these are reused. A block that is never released is collected as usual, so
 // a path that fails, or that cannot tell who still reads the block, is safe if it does nothing.
 
-import { assert } from './assert.ts';
+import { assert } from '../assert.ts';
 
 export const MIN_BLOCK_BYTES = 8 << 10;
 /** A larger block is not reused. */

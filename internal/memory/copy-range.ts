@@ -1,5 +1,5 @@
-import { assert } from './assert.ts';
-import { isNodeJS } from './is-node-js.ts';
+import { assert } from '../assert.ts';
+import { isNodeJS } from '../is-node-js.ts';
 
 /** Engines store typed arrays up to this size inline, and a native call would move them out. */
 export const LARGEST_INLINE_BYTES = 64;

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, it } from 'vitest';
-import { RELEASED_BYTE } from '../dev/fixtures/released-blocks.ts';
+import { RELEASED_BYTE } from '../../dev/fixtures/released-blocks.ts';
 import { Block, MAX_REUSED_BYTES, MAX_SPARE_BYTES, MIN_BLOCK_BYTES } from './block-pool.ts';
 
 async function collectGarbage() {

@@ -6,7 +6,7 @@
 // commands, it can be as little as 14 MB. Under a steady load, a server therefore switches between
 // fewer than 50 and about 150 full collections per GiB of commands.
 
-import { isNodeJS } from './is-node-js.ts';
+import { isNodeJS } from '../is-node-js.ts';
 
 const EXTERNAL_MEMORY_FLAG = '--external-memory-accounted-in-global-limit';
 /** At V8's default of 1.3, buffers use up the headroom before the young generation is full. */
