@@ -355,6 +355,12 @@ describe('verify', () => {
     expect(await text()).toMatch(/index 5: missing: the log starts at 6.*snapshots end at 4/);
   });
 
+  it('passes snapshots without a log only if asked to check just those', async () => {
+    await snapshot(4, 1);
+    await expect(verify(directory)).rejects.toThrow(/found snapshots in .*, but no log/);
+    expect((await verify(join(directory, 'snapshots'))).isGood).toBe(true);
+  });
+
   it('counts a snapshot interrupted by a crash as unfinished, not corrupt', async () => {
     await mkdir(join(directory, 'snapshots', '1-2-3.tmp'), { recursive: true });
     expect(await verify(directory)).toEqual({

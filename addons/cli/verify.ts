@@ -1,7 +1,8 @@
-import { dirname } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { printable } from '../../internal/text.ts';
 import { CORRUPTION_ADVICE, DATABASES_RECORD } from '../../raft/internal.ts';
 import { labelAdvice } from '../admin/diagnosis/advice.ts';
+import { RUNBOOKS } from '../admin/runbooks.ts';
 import {
   assertNotGoDirectory,
   type DataPaths,
@@ -10,6 +11,7 @@ import {
   mtimeFingerprint,
   multipleNodesError,
   NotADataDirectory,
+  SNAPSHOTS,
 } from '../admin/stored/data-paths.ts';
 import { type Finding, remedyAdvice, remedyFor } from '../admin/stored/findings.ts';
 import { readLog, type StoredLog } from '../admin/stored/read-log.ts';
@@ -258,6 +260,19 @@ export async function verify(directory: string): Promise<VerifyResult> {
         `no directory "snapshots" in ${directory} or beside it: pass the directory that ` +
         `contains both. If the snapshots are elsewhere, ${LINK_SNAPSHOTS}. If they are lost, ` +
         'create that directory',
+    );
+  }
+  const isSnapshotsOnly = basename(resolve(directory)) === SNAPSHOTS;
+  if (
+    stores.length === 0 &&
+    !isSnapshotsOnly &&
+    snapshots.good.length > 0 &&
+    snapshots.bad.length === 0
+  ) {
+    throw new NotADataDirectory(
+      `found snapshots in ${directory}, but no log, without which a server cannot start. If the log ` +
+        `is lost, follow ${RUNBOOKS.reset}. To check only the snapshots, as with a custom store, ` +
+        `pass the directory "${SNAPSHOTS}"`,
     );
   }
   for (const bad of snapshots.bad) {
