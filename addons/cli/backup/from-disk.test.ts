@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -81,9 +81,11 @@ it('fails if every snapshot is corrupt', async () => {
   await expect(backUp(node, target)).rejects.toThrow(/cannot find a valid snapshot in .*got 0/);
 });
 
-it('advises taking a snapshot when there is none', async () => {
+it('advises a link without a snapshot directory, and a snapshot if it is empty', async () => {
   const store = await newWALStore({ path: join(node, 'raft') });
   await store.close();
+  await expect(backUp(node, target)).rejects.toThrow(/no directory "snapshots".*symbolic link/);
+  await mkdir(join(node, 'snapshots'));
   await expect(backUp(node, target)).rejects.toThrow(/there is none yet; take one/);
 });
 

@@ -11,7 +11,13 @@ import {
 } from '../../../raft/internal.ts';
 import { FileSnapshotReader, parseSnapshotName } from '../../../snapshot/internal.ts';
 import { throwUnlessCorruption } from '../../../store/internal.ts';
-import { type DataPaths, findDataPaths, NotADataDirectory } from '../../admin/stored/data-paths.ts';
+import {
+  type DataPaths,
+  findDataPaths,
+  LINK_SNAPSHOTS,
+  NotADataDirectory,
+  SNAPSHOTS,
+} from '../../admin/stored/data-paths.ts';
 import {
   checkState,
   identifySnapshots,
@@ -55,8 +61,13 @@ async function openNewestValid(
   { snapshots, unreadable }: DataPaths,
 ): Promise<OpenSnapshot> {
   if (snapshots === null && unreadable.length > 0) throw unreadable[0];
+  if (snapshots === null) {
+    throw new NotADataDirectory(
+      `found no directory "${SNAPSHOTS}" in ${directory}: if the snapshots are elsewhere, ${LINK_SNAPSHOTS}`,
+    );
+  }
   let failure = 'there is none yet';
-  for (let attempt = 0; snapshots !== null && attempt < MAX_ATTEMPTS; attempt += 1) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     for (const { id } of await listSnapshots(snapshots)) {
       const snapshot = join(snapshots, id);
       if (await isStoredCheckpoint(snapshot).catch(ignoreCorruption)) {
