@@ -158,6 +158,23 @@ describe('servers that are listed by name, and advertise addresses', () => {
     expect(await status()).toBe('HEALTHY');
   });
 
+  it('are only told to wait if all have bootstrapped, which is enough', async () => {
+    const sim = new ScriptedCluster();
+    const { log: logger, lines } = recordingLogger();
+    const config = { heartbeatTimeout: 4000, electionTimeout: 4000 };
+    for (const { id } of NAMES) {
+      const one = await sim.start(id, { logger, config });
+      await sim.call(one, () => one.raft.bootstrapCluster({ servers: NAMES }));
+      await sim.begin(one, () => one.cluster.join(SEEDS).error());
+    }
+    await sim.run(1000);
+    const early = await simulatedCLI(sim).status('sim:a');
+    expect(early).toContain('wait: every voter has been found');
+    await sim.run(20_000);
+    expect(await simulatedCLI(sim).status('sim:a')).toBe('HEALTHY');
+    expect([early, ...lines].join()).not.toContain('as its advertised address');
+  });
+
   it('does not tell a server that has moved to advertise its old address', async () => {
     const sim = new ScriptedCluster();
     const { log: logger, lines } = recordingLogger();

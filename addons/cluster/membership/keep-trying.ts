@@ -29,7 +29,7 @@ interface Task {
   /** The codes of the errors that end it. */
   readonly finalCodes: readonly string[];
   /** Called after an attempt that will be repeated. */
-  readonly onRetry?: () => void;
+  readonly onRetry?: (error: Error) => void;
   /** @param signal aborted when the attempt or the whole call ends; check it before any change */
   attempt(signal: AbortSignal): Promise<void>;
 }
@@ -42,7 +42,7 @@ export function keepTrying({ clock, closing, logger }: LocalServer, task: Task):
   const pauseAfter = (error: Error): number | null => {
     const code = codeOf(error);
     if (MISTAKES.includes(code) || task.finalCodes.includes(code)) return null;
-    task.onRetry?.();
+    task.onRetry?.(error);
     if (clock.monotonicMs() >= warnAtMs || (!hasWarned && OBSTACLES.includes(code))) {
       logger.warn({ reason: error.message }, task.waiting);
       warnAtMs = clock.monotonicMs() + WARNING_INTERVAL_MS;
