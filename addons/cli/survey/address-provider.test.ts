@@ -48,6 +48,15 @@ describe.each([
   });
 });
 
+it('advises commands with an address that the CLI can dial', async () => {
+  const { sim, a, c, cli } = await provided(STALE);
+  c.host.crash('kill');
+  await sim.run(5000);
+  expect(await cli.status(a.address)).toContain('members remove sim:a c');
+  await sim.call(a, () => a.raft.removeServer('c'));
+  expect(await cli.status(a.address)).toContain('members add sim:a NEW-ID');
+});
+
 it('relays to itself for the only server that the CLI has reached', async () => {
   const { a, cli } = await provided(STALE);
   const { servers } = await cli.run((open) => survey(open, a.address));

@@ -100,6 +100,11 @@ describe.each([
     expect(await cli.status(d.address)).toMatch(/recover from d,|\bd has the newest log/);
   });
 
+  it('is not said to have a broken link to that one', async () => {
+    const { d, cli } = await loseQuorum(own, added);
+    expect(await cli.status(d.address)).not.toContain('not in the configuration of the sender');
+  });
+
   it('cannot be recovered until that one is lost too', async () => {
     const { c, d, stop } = await loseQuorum(own, added);
     const blocker = await stop(c);

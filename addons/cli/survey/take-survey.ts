@@ -128,7 +128,9 @@ async function runHealthChecks(
       const others = servers.filter(
         (to) => !isOutdated && to !== from && (to === leader || (from.isVoter && to.isVoter)),
       );
-      const ids = others.filter((to) => running.includes(to)).map(({ id }) => id);
+      // A server can probe only its own members, and may have missed an addition.
+      const isKnown = (id: ServerID) => from.status?.members.some((one) => one.id === id);
+      const ids = others.filter((to) => running.includes(to) && isKnown(to.id)).map(({ id }) => id);
       const raftOnly = others.filter(({ condition }) => condition === 'raft-only');
       // A server that has moved is not at its listed address, and another one may be.
       const { address } = survey.servers.find(({ response }) => response === from.response) ?? from;
