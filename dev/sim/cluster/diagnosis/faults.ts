@@ -128,9 +128,28 @@ function many(fault: Fault): Fault {
   };
 }
 
+/** A nonvoter joins while a voter is down. Only those two survive. */
+async function missedNonvoter(target: Target): Promise<boolean> {
+  const { deployment, ledger, spared } = target;
+  deployment.stop(spared);
+  const others = othersOf({ ...target, host: spared });
+  if (await ledger.canWrite(ELECTION_MS)) {
+    const added = deployment.provision();
+    deployment.site.machines.nonvoters.add(added.id);
+    await addNode(deployment, added);
+    await deployment.wait(3000);
+    await ledger.canWrite(ELECTION_MS);
+    await deployment.wait(1000);
+    for (const host of others) lose({ ...target, host });
+  }
+  deployment.start(spared);
+  return true;
+}
+
 /** A server is down while the others change, and then returns with outdated members. */
 async function absence(target: Target): Promise<boolean> {
   const { deployment, ledger, random } = target;
+  if (deployment.plan.hasNonvoter && random.next() < 0.7) return missedNonvoter(target);
   const host = deployment.hosts.find(({ isUp }) => !isUp) ?? target.host;
   deployment.stop(host);
   const strike = async (fault: Fault, among: readonly Host[]): Promise<void> => {
