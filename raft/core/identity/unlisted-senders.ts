@@ -7,21 +7,13 @@ import { serverOf } from '../../configuration.ts';
 import type { RPCRequest } from '../../ports/messages.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import type { Effects } from '../shared/effect.ts';
+import type { FoundLog } from '../shared/input.ts';
 import { isBehind, lastEntryOf, type NodeState } from '../shared/node-state.ts';
 import { judge } from './rule.ts';
 import { shownBy } from './sender-identity.ts';
 import { updateKnown } from './update-known.ts';
 
 const MAX_SENDERS = 8;
-
-/** A server of this cluster that a roll call has found. */
-export interface FoundLog extends PeerName {
-  /** Its own address in its latest configuration. */
-  readonly listedAt?: string | undefined;
-  /** Its current term, which no entry of its log exceeds. */
-  readonly term: number;
-  readonly lastIndex: number;
-}
 
 function isRecording({ leaderAddress, configurations, isDiskStalled }: NodeState): boolean {
   return leaderAddress === '' && configurations.latest.servers.length > 0 && !isDiskStalled;

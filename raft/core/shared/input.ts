@@ -16,7 +16,6 @@ import type {
 } from '../../ports/messages.ts';
 import type { PooledLog } from '../../ports/pooled-log.ts';
 import type { PeerName } from '../../ports/transport.ts';
-import type { FoundLog } from '../identity/unlisted-senders.ts';
 import type { CoreConfig } from './node-state.ts';
 import type {
   Candidacy,
@@ -227,3 +226,12 @@ export type PeerInput =
 
 /** Everything that can happen to a node. */
 export type Input = MainInput | PeerInput;
+
+/** A server of this cluster that a roll call has found. */
+export interface FoundLog extends PeerName {
+  /** Its own address in its latest configuration. */
+  readonly listedAt?: string | undefined;
+  /** Its current term, which no entry of its log exceeds. */
+  readonly term: number;
+  readonly lastIndex: number;
+}
