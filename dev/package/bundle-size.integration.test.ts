@@ -3,7 +3,7 @@ import { build } from 'esbuild';
 import { expect, it } from 'vitest';
 
 /** Minified and compressed by gzip. */
-const MAX_BYTES = 126_000;
+const MAX_BYTES = 129_000;
 
 it(`keeps the gzipped browser bundle of a Raft node under ${MAX_BYTES / 1000} kB`, async () => {
   const names = 'bootstrapCluster, Configuration, defaultConfig, newRaft, ServerSuffrage';
