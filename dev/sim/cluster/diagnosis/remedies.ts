@@ -62,13 +62,24 @@ function onAll(remedy: Remedy): Remedy {
 
 /**
  * The condition of every recovery: "the missing servers are permanently lost". The runbook also
- * rules out a `status` that does not mention some running server.
+ * rules out a `status` that does not mention some running server. The operator skips that step
+ * for a nonvoter that a `join` should have revealed, so that such an omission loses writes.
  */
 function areMissingLost(scene: Scene): boolean {
   const { deployment, diagnosis } = scene;
   const { running } = deployment;
   const mentioned = [...diagnosis.servers, ...diagnosis.findings].map(({ id }) => id);
-  if (running.some((host) => !isEmpty(host) && !mentioned.includes(host.id))) return false;
+  const isRevealed = (host: Host): boolean =>
+    deployment.site.machines.nonvoters.has(host.id) &&
+    running.some(
+      (seeker) =>
+        mentioned.includes(seeker.id) &&
+        seeker.running?.hasJoined === false &&
+        [seeker, host].every((one) => one.running?.isServing && one.knowsCluster) &&
+        !deployment.world.network.isCut(seeker.address, host.address),
+    );
+  const omitted = running.filter((host) => !isEmpty(host) && !mentioned.includes(host.id));
+  if (!omitted.every(isRevealed)) return false;
   const hasNoData = (id: ServerID): boolean =>
     deployment.hasLostData(id) || running.some((host) => host.id === id && isEmpty(host));
   const missing = votersOf(scene).filter(({ isWorking }) => !isWorking);
@@ -223,7 +234,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   // The operator waits between rounds, and runs `status` against every server in each.
   [/^(wait|check again|first follow|follow the advice|inspect|see docs|leave)/, nothing],
   [/^run \S+ .* status \S+`( on|, and follow)|query (one of them|another server)/, nothing],
-  [/^before any recovery, run status/, nothing], // `recoverFrom` does that
+  [/^before any recovery, run status/, nothing], // see `areMissingLost`
   [/^(check that this is the Raft port|in a Node program|if that says)/, nothing],
   // These only explain, or warn.
   [/^check .* first, and do not recover|is not at its listed address/, nothing],

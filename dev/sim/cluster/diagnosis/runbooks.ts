@@ -164,32 +164,13 @@ async function rebuildAround(deployment: Deployment, survivor: Host): Promise<bo
   return true;
 }
 
-/**
- * The first step of "Recovering from quorum loss": a nonvoter may be newer than the server that
- * `status` names. The operator skips it where `join` should have revealed that nonvoter.
- */
-function newestBeside({ running, site, world }: Deployment, named: Host): Host {
-  const isRevealed = (host: Host): boolean =>
-    [named, host].every((one) => one.running?.isServing && one.knowsCluster) &&
-    named.running?.hasJoined === false &&
-    !world.network.isCut(named.address, host.address);
-  return running
-    .filter((host) => site.machines.nonvoters.has(host.id) && !listedBy(named, host.id))
-    .filter((host) => !isRevealed(host))
-    .reduce(newerOf, named);
-}
-
-function newerOf(one: Host, other: Host): Host {
-  return isUpToDate(endOf(one.disk.visible), endOf(other.disk.visible)) ? one : other;
-}
-
 /** "Recovering from quorum loss", with "If the recovery is refused". */
 export async function recoverFrom(deployment: Deployment, first: Host): Promise<boolean> {
   const { running, plan } = deployment;
   const stopped = new Set(running.filter(isEmpty));
   const isLost = (id: ServerID): boolean =>
     deployment.hasLostData(id) || [...stopped].some((host) => host.id === id);
-  let survivor: Host | undefined = newestBeside(deployment, first);
+  let survivor: Host | undefined = first;
   for (let attempt = 0; attempt < running.length && survivor !== undefined; attempt += 1) {
     for (const host of [...stopped, survivor]) deployment.stop(host);
     let refusal: string | undefined = (await recover(deployment, survivor, isLost))?.message;
@@ -221,7 +202,9 @@ export async function recoverFrom(deployment: Deployment, first: Host): Promise<
 /** "Recover with Go servers or a custom store". */
 export function recoverInCode(deployment: Deployment): Promise<boolean> {
   for (const host of deployment.hosts) deployment.stop(host);
-  const survivor = deployment.hosts.reduce(newerOf);
+  const survivor = deployment.hosts.reduce((newest, host) =>
+    isUpToDate(endOf(newest.disk.visible), endOf(host.disk.visible)) ? newest : host,
+  );
   deployment.move(survivor);
   const { id, address } = survivor;
   deployment.settingsOf(survivor).once = { recovers: new Configuration([{ id, address }]) };
