@@ -4,7 +4,7 @@ import { inConfiguration, serverOf } from '../../configuration.ts';
 import { NEW_ID_HINT } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { AppendEntriesRequest } from '../../ports/messages.ts';
-import { configurationOf } from '../log/configuration-entries.ts';
+import { configurationOf } from '../shared/configuration-of.ts';
 import type { NodeState } from '../shared/node-state.ts';
 import { isSamePlace } from './moves.ts';
 import { isFromThisCluster, senderOf } from './sender-identity.ts';

@@ -1,35 +1,12 @@
 import { type Configuration, hasVote, inConfiguration } from '../../configuration.ts';
-import {
-  decodeConfiguration,
-  decodePeers,
-  encodeConfiguration,
-  encodePeers,
-  type PeerEncoder,
-} from '../../configuration-codec.ts';
+import { encodeConfiguration, encodePeers, type PeerEncoder } from '../../configuration-codec.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import { trackClusterID, truncateClusterID } from '../identity/cluster-id.ts';
 import { readdressedVoters } from '../identity/moves.ts';
+import { configurationOf } from '../shared/configuration-of.ts';
 import type { Effects } from '../shared/effect.ts';
 import type { Proposal } from '../shared/input.ts';
 import type { NodeState } from '../shared/node-state.ts';
-
-/** Decodes the configuration in an entry, or returns null for other entry types. */
-export function configurationOf(
-  { self }: Pick<NodeState, 'self'>,
-  entry: Log,
-): Configuration | null {
-  // Reading the data of a pooled command would copy it.
-  if (entry.type === LogType.LogCommand) return null;
-  const bytes = entry.data ?? new Uint8Array();
-  if (entry.type === LogType.LogConfiguration) return decodeConfiguration(bytes);
-  if (
-    entry.type === LogType.LogAddPeerDeprecated ||
-    entry.type === LogType.LogRemovePeerDeprecated
-  ) {
-    return decodePeers(bytes, self);
-  }
-  return null;
-}
 
 /**
  * Updates the configurations and former members from an appended entry. A configuration takes

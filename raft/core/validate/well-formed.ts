@@ -4,7 +4,7 @@ import { asError } from '../../errors.ts';
 import { isLogType } from '../../ports/log.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { SnapshotVersionMax } from '../../ports/snapshot.ts';
-import { configurationOf } from '../log/configuration-entries.ts';
+import { configurationOf } from '../shared/configuration-of.ts';
 import type { NodeState } from '../shared/node-state.ts';
 
 /** Returns an error for entries that no correct leader would send, or null. */
