@@ -112,6 +112,12 @@ it.each(['the log', 'the snapshots'])('resets a server that lost the disk of %s'
   await expectEmptyStart();
 });
 
+it('does not pass a server whose snapshots have outlived its log', async () => {
+  await rm(join(data, 'raft'), { recursive: true });
+  expect(await run('verify', data)).toMatch(/^2: found snapshots in .*, but no log/);
+  expect(await run('verify', link)).toMatch(/^0: /);
+});
+
 it('changes nothing while the other disk is not mounted', async () => {
   await rename(otherDisk, join(root, 'unmounted'));
   const refused = /^2: .*snapshots is a link to .*large, which does not exist: mount that disk/;

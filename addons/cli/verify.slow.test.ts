@@ -355,9 +355,9 @@ describe('verify', () => {
     expect(await text()).toMatch(/index 5: missing: the log starts at 6.*snapshots end at 4/);
   });
 
-  it('passes snapshots without a log only if asked to check just those', async () => {
+  it('passes snapshots without a log, as a custom store leaves them', async () => {
     await snapshot(4, 1);
-    await expect(verify(directory)).rejects.toThrow(/found snapshots in .*, but no log/);
+    expect((await verify(directory)).isGood).toBe(true);
     expect((await verify(join(directory, 'snapshots'))).isGood).toBe(true);
   });
 

@@ -1,4 +1,4 @@
-import { basename, dirname, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { printable } from '../../internal/text.ts';
 import { CORRUPTION_ADVICE, DATABASES_RECORD } from '../../raft/internal.ts';
 import { labelAdvice } from '../admin/diagnosis/advice.ts';
@@ -14,6 +14,7 @@ import {
   SNAPSHOTS,
 } from '../admin/stored/data-paths.ts';
 import { type Finding, remedyAdvice, remedyFor } from '../admin/stored/findings.ts';
+import { isLink } from '../admin/stored/links.ts';
 import { readLog, type StoredLog } from '../admin/stored/read-log.ts';
 import {
   type BadSnapshot,
@@ -262,13 +263,9 @@ export async function verify(directory: string): Promise<VerifyResult> {
         'create that directory',
     );
   }
-  const isSnapshotsOnly = basename(resolve(directory)) === SNAPSHOTS;
-  if (
-    stores.length === 0 &&
-    !isSnapshotsOnly &&
-    snapshots.good.length > 0 &&
-    snapshots.bad.length === 0
-  ) {
+  // A custom store's directory has only snapshots too, but behind a link they outlive the log's disk.
+  const hasLostLog = stores.length === 0 && (await isLink(join(directory, SNAPSHOTS)));
+  if (hasLostLog && snapshots.good.length > 0 && snapshots.bad.length === 0) {
     throw new NotADataDirectory(
       `found snapshots in ${directory}, but no log, without which a server cannot start. If the log ` +
         `is lost, follow ${RUNBOOKS.reset}. To check only the snapshots, as with a custom store, ` +
