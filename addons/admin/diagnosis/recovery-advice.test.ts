@@ -11,10 +11,17 @@ import { adviceText } from './advice.ts';
 import { diagnoseCluster } from './diagnose.ts';
 
 const EMPTY = { hasData: false, clusterID: '', members: [], lastIndex: 0, lastTerm: 0 };
+const MOVED = { address: '10.0.0.2:7400' };
 const GO = { kind: 'raft', id: 'b', term: 4, lastIndex: LAST + 1 } as const;
 
 it.each<[string, StatusOverrides, boolean]>([
   ['are empty, with new IDs', { b: { ...EMPTY, id: 'x' }, c: { ...EMPTY, id: 'y' } }, true],
+  [
+    'are lost, and it runs at the address of one',
+    { a: MOVED, b: { ...MOVED, id: 'a' }, c: TIMED_OUT },
+    true,
+  ],
+  ['include a second server with its ID', { b: { id: 'a' }, c: TIMED_OUT }, false],
   ['may have their data under a wrong ID', { b: { id: 'x' }, c: { ...EMPTY, id: 'y' } }, false],
 ])(
   'names a survivor only if no other log can be newer, when the others %s',

@@ -1,6 +1,7 @@
 /** Decides whether to advise a recovery, and from which server. */
 
 import { humanizeCount } from '../../../internal/text.ts';
+import type { AdminStatus } from '../admin-status.ts';
 import { RUNBOOKS, runbooksFor } from '../runbooks.ts';
 import { cliInvocation, step } from './advice.ts';
 import {
@@ -91,10 +92,15 @@ export function conditionalRecovery(cluster: ClusterView): Advice[] {
 export function recoveryRunbook(cluster: ClusterView): Advice[] {
   const { servers, reference, unlisted } = cluster;
   const runbooks = runbooksFor(reference?.isReplica);
+  // A member that has moved to another's address also has its own row, where its log is compared.
+  const isCompared = ({ id, address }: AdminStatus): boolean =>
+    servers.some(
+      (one) => one.isWorking && one.isMember && one.id === id && one.status?.address === address,
+    );
   // A server that has lost its disk returns empty, and often with a new ID.
   const mayHaveNewerLog = servers.some(({ condition, response }) =>
     condition === 'id-mismatch'
-      ? response.kind !== 'status' || response.status.hasData
+      ? response.kind !== 'status' || (response.status.hasData && !isCompared(response.status))
       : ['starting', 'rejected', 'cluster-mismatch'].includes(condition),
   );
   if (mayHaveNewerLog || unlisted.length > 0) return [];
