@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import {
   CONNECTION_REFUSED,
   clusterFixture,
+  LAST,
   LEADERLESS,
   MEMBERS,
   type StatusOverrides,
@@ -56,6 +57,19 @@ it('suggests the server whose roll call has found the most', () => {
   const text = describeCluster({ a: waiting('a', 'a'), b: waiting('b', 'ab'), c: TIMED_OUT });
   expect(text).toContain('quorate members gone new-b:7400 c`');
   expect(text).not.toContain('recover');
+});
+
+it.each([
+  ['is written in Go', { kind: 'raft', id: 'b', term: 4, lastIndex: LAST + 1 } as const, true],
+  ['serves only the admin API', { ...NODES, ...LEADERLESS }, true],
+  ['takes part in the roll call', waiting('b', 'ab'), false],
+])('offers the way back only if a voter may block the election: one that %s', (_, b, isOffered) => {
+  const moved = waiting('a', 'ab');
+  const found = [{ id: 'a', address: newAddress('a') }, ...MEMBERS.slice(1, 2)];
+  const a = { ...moved, rollCall: { ...moved.rollCall, found } };
+  const text = describeCluster({ a, b, c: CONNECTION_REFUSED });
+  expect(text).toContain('members gone');
+  expect(text.includes('restart a at 10.0.0.1:7400')).toBe(isOffered);
 });
 
 it('promises nothing about data that may be an older backup', () => {
