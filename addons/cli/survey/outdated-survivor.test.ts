@@ -88,6 +88,44 @@ describe('a survivor that has missed the addition of a nonvoter', () => {
   });
 });
 
+describe('a survivor whose nonvoter has moved', () => {
+  /** Only c and the nonvoter d survive, and d returns at another address. */
+  async function loseVoters(from: 'c' | 'd', isBehind: boolean) {
+    const sim = new ScriptedCluster();
+    const { a, b, c: old } = await sim.three();
+    const d = await sim.start('d');
+    await sim.call(d, () => d.cluster.join([a.address], { nonvoter: true }));
+    await sim.run(500);
+    if (isBehind) old.host.crash('kill');
+    await sim.call(a, () => a.cluster.apply(new Uint8Array(1)));
+    await sim.run(500);
+    for (const { host } of [a, b]) host.crash('kill');
+    const servers = { c: await sim.restart(old), d: await sim.restart(d, 'sim:moved') };
+    const seeds = [servers.c.address, servers.d.address];
+    const options = { nonvoter: from === 'd' };
+    await sim.begin(servers[from], () => servers[from].cluster.join(seeds, options).error());
+    await sim.run(10_000);
+    return { sim, c: servers.c, cli: simulatedCLI(sim) };
+  }
+
+  it.each(['c', 'd'] as const)('learns of its newer log from the join of %s', async (from) => {
+    const { sim, c, cli } = await loseVoters(from, true);
+    const atC = await cli.status(c.address);
+    expect(atC).toMatch(/server-unlisted d: .*status sim:moved`/);
+    expect(atC).not.toMatch(/recover from|has the newest log/);
+    expect(await cli.status('sim:moved')).toContain('recover from d,');
+    const survivor = await sim.request(c, STATUS, null);
+    c.host.crash('kill');
+    const responses = await cli.run((open) => queryFormerMembers(open, survivor));
+    expect(findRecoveryBlocker(survivor, responses)).toContain('d has a newer log');
+  });
+
+  it('is still named if its own log is as new', async () => {
+    const { c, cli } = await loseVoters('d', false);
+    expect(await cli.status(c.address)).toContain('recover from c,');
+  });
+});
+
 describe.each([
   ['refuses', '', ['d']],
   ['votes for', CLUSTER, ['d', 'e']],

@@ -3,7 +3,7 @@
  * lead to, because it has missed their addition or move. A recovery from this server would lose
  * their writes. `quorate recover` sees only the stopped server's directory, so they are stored.
  */
-import { serverOf } from '../../configuration.ts';
+import { hasVote, serverOf } from '../../configuration.ts';
 import type { RPCRequest } from '../../ports/messages.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import type { Effects } from '../shared/effect.ts';
@@ -59,11 +59,13 @@ export function recordUnlisted(
 export function recordFound(node: NodeState, found: readonly FoundLog[], out: Effects): void {
   if (!isRecording(node)) return;
   const own = lastEntryOf(node);
+  const { latest } = node.configurations;
   for (const server of found) {
-    const listed = serverOf(node.configurations.latest, server.id);
-    const hasMissedNothing = listed !== undefined && listed.address === server.listedAt;
+    // The roll call itself reports a voter that has left the address at which both list it.
+    const isReported =
+      hasVote(latest, server.id) && serverOf(latest, server.id)?.address === server.listedAt;
     const mayBeNewer = (server.term - own.term || server.lastIndex - own.index) > 0;
-    if (mayBeNewer && !hasMissedNothing) record(node, server, out);
+    if (mayBeNewer && !isReported) record(node, server, out);
   }
 }
 
