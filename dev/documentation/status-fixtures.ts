@@ -37,6 +37,7 @@ export function withFollowers(c: Partial<FollowerStatus> = {}): Pick<AdminStatus
     matchIndex: LAST,
     sinceLastContactMs: 100,
     installingSnapshot: false,
+    isFull: false,
     failure: null,
   };
   return {

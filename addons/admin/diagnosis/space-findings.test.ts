@@ -7,6 +7,7 @@ import {
   MEMBERS,
   REPLICA,
   type StatusOverrides,
+  withFollowers,
 } from '../../../dev/documentation/status-fixtures.ts';
 import { diagnoseCluster } from './diagnose.ts';
 
@@ -24,6 +25,11 @@ it.each<[string, StatusOverrides, string, HealthCheckOverrides?]>([
   ['a Go member', { c: GO }, 'HEALTHY'],
   ['a log that can shrink', { b: { diskFreeBytes: 2e8, spareDiskBytes: 4e8 } }, 'HEALTHY'],
   ['free space that snapshots need', { b: { spareDiskBytes: 1e8 } }, 'AT RISK disk-low:b'],
+  [
+    'a full follower without the admin API',
+    { a: withFollowers({ isFull: true }), c: GO },
+    'AT RISK no-space:c',
+  ],
   ['a full follower', { c: FULL }, 'AT RISK no-space:c'],
   [
     'a full follower without blaming its network or its snapshots',

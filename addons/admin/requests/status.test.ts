@@ -26,7 +26,14 @@ it.each([
   const failure = failureOf(error, systemClock);
   expect(failure.code).toBe(code);
   const followers = [
-    { id: 'b', matchIndex: 0, sinceLastContactMs: 0, installingSnapshot: false, failure },
+    {
+      id: 'b',
+      matchIndex: 0,
+      sinceLastContactMs: 0,
+      installingSnapshot: false,
+      isFull: false,
+      failure,
+    },
   ];
   const [handler] = statusHandlers({ status: () => ({ ...EMPTY_STATUS, failure, followers }) });
   const secretsFor = async (permission: 'status' | 'admin') => {

@@ -13,6 +13,7 @@ it.each([
     matchIndex: 1,
     sinceLastContactMs: 0,
     installingSnapshot: false,
+    isFull: false,
     failure: null,
   };
   const status = {

@@ -31,7 +31,13 @@ it.each<[string, (second: number) => number, boolean[]]>([
   ['is as fast as the leader, but far behind', (second) => 100 * second, [false]],
   ['is stalled', () => 10_000, [false]],
 ])('classifies the lag of a follower that %s', (_, matchIndexAt, expected) => {
-  const follower = { id: 'b', sinceLastContactMs: 0, installingSnapshot: false, failure: null };
+  const follower = {
+    id: 'b',
+    sinceLastContactMs: 0,
+    installingSnapshot: false,
+    isFull: false,
+    failure: null,
+  };
   const { lagging } = progressAfter(20, (second) => ({
     lastIndex: 10_000 + 100 * second,
     followers: [{ ...follower, matchIndex: matchIndexAt(second) }],
