@@ -13,6 +13,7 @@ import { surveyedClusterID } from '../reported-ids.ts';
 import {
   type ClusterIdentity,
   isForeign,
+  mayBeStarting,
   ownStatusIn,
   type QueriedServer,
   type StatusResponse,
@@ -286,8 +287,10 @@ function serverView(
   const found = conditionOf(id, response, identity, isPartitioned);
   const isRunning = ['running', 'raft-only', 'empty', 'rejected'].includes(found);
   const condition = isRunning && emptied.includes(id) ? 'emptied' : found;
-  // A server that rejects the CLI's connection may still be connected to its peers.
-  const hasLeaderContact = reference?.leader === id || follower?.failure === null;
+  // A server that rejects the CLI's connection may still be connected to its peers. One that is
+  // starting holds the leader's requests too, which fail only when they time out.
+  const hasLeaderContact =
+    reference?.leader === id || (follower?.failure === null && !mayBeStarting(response));
   const isWrongServer = ['id-mismatch', 'address-taken', 'cluster-mismatch'].includes(condition);
   const status = isWrongServer ? null : statusIn(response);
   return {

@@ -60,16 +60,15 @@ it('suggests the server whose roll call has found the most', () => {
 });
 
 it.each([
-  ['is written in Go', { kind: 'raft', id: 'b', term: 4, lastIndex: LAST + 1 } as const, true],
-  ['serves only the admin API', { ...NODES, ...LEADERLESS }, true],
-  ['takes part in the roll call', waiting('b', 'ab'), false],
-])('offers the way back only if a voter may block the election: one that %s', (_, b, isOffered) => {
+  ['is written in Go', { kind: 'raft', id: 'b', term: 4, lastIndex: LAST + 1 } as const],
+  ['serves only the admin API', { ...NODES, ...LEADERLESS }],
+  ['takes part in the roll call', waiting('b', 'ab')],
+])('offers the way back after members gone, beside a voter that %s', (_, b) => {
   const moved = waiting('a', 'ab');
   const found = [{ id: 'a', address: newAddress('a') }, ...MEMBERS.slice(1, 2)];
   const a = { ...moved, rollCall: { ...moved.rollCall, found } };
   const text = describeCluster({ a, b, c: CONNECTION_REFUSED });
-  expect(text).toContain('members gone');
-  expect(text.includes('restart a at 10.0.0.1:7400')).toBe(isOffered);
+  expect(text).toMatch(/members gone.*restart a at 10.0.0.1:7400/);
 });
 
 it('promises nothing about data that may be an older backup', () => {
@@ -131,4 +130,12 @@ it.each([
   const changes = { all: { ...NODES, ...ids }, b: CONNECTION_REFUSED, c: { id: 'b' } };
   const diagnosis = diagnoseCluster(clusterFixture(changes));
   expect([diagnosis.health, diagnosis.servers[1]?.role]).toEqual([health, role]);
+});
+
+it('sends back a moved member only if it lacks the cluster ID', () => {
+  const a = withFollowers({ sinceLastContactMs: 9000 });
+  const c = { ...LEADERLESS, address: newAddress('c') };
+  const back = 'restart c at 10.0.0.3:7400';
+  expect(describeCluster({ all: NODES, a, c: { ...c, clusterID: '' } })).toContain(back);
+  expect(describeCluster({ all: NODES, a, c })).not.toContain(back);
 });
