@@ -122,3 +122,25 @@ it('does not treat a member that rejected the certificate as unreachable', () =>
 it('strips control characters from server-supplied text', () => {
   expect(printable('é\u001b[2J\r\n\u009b\u202eok')).toBe('é[2Jok');
 });
+
+it.each([
+  ['has the newest log', 9, ServerSuffrage.Nonvoter, true],
+  ['is outdated', 11, ServerSuffrage.Nonvoter, false],
+  ['must be a voter', 9, null, false],
+])(
+  'tells a possible non-voter without an ID how to continue, if it %s',
+  (_, lastIndex, suffrage, isTold) => {
+    const listed = [
+      ...members.slice(0, 3),
+      ...(suffrage ? [{ id: 'n', address: 'n:1', suffrage }] : []),
+    ];
+    const b = { ...EMPTY_STATUS, ...WITH_DATA, id: 'b', lastIndex, members: listed };
+    const responses = listed.map((member) => ({
+      member,
+      status: member.id === 'b' ? b : new Error(''),
+    }));
+    const found = findRecoveryBlocker({ id: '', ...LOG, members: listed }, responses);
+    expect(found).toContain('2 of 3 voters have their data');
+    expect(found?.includes('stop the other survivors')).toBe(isTold);
+  },
+);

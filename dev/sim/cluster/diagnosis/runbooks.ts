@@ -164,6 +164,14 @@ async function rebuildAround(deployment: Deployment, survivor: Host): Promise<bo
   return true;
 }
 
+/** `recover` says to restart a moved server at the address that it shows. */
+function moveBackUnreached(deployment: Deployment, refusal: string): void {
+  for (const [, id = '', address = ''] of refusal.matchAll(/(\S+) at ([^\s,]+)/g)) {
+    const host = deployment.machineOf(id);
+    if (host !== undefined) moveBack(deployment, host, address);
+  }
+}
+
 /** "Recovering from quorum loss", with "If the recovery is refused". */
 export async function recoverFrom(deployment: Deployment, first: Host): Promise<boolean> {
   const { running, plan } = deployment;
@@ -186,10 +194,16 @@ export async function recoverFrom(deployment: Deployment, first: Host): Promise<
       for (const host of running) if (!deployment.hasAdmin(host)) stopped.add(host);
       continue;
     }
+    const isNonvoter = deployment.site.machines.nonvoters.has(survivor.id);
+    if (isNonvoter && refusal.includes('stop the other survivors')) {
+      for (const host of running) stopped.add(host);
+      continue;
+    }
     deployment.start(survivor);
     if (refusal.startsWith(NOT_LOST)) {
-      restartAndReconnect(deployment);
+      const hasRepaired = restartAndReconnect(deployment);
       for (const host of running) await correctAddress(deployment, host);
+      if (!hasRepaired) moveBackUnreached(deployment, refusal);
     }
     const [, newer, named] = /^(\S+) has a newer log|and recover (\w+)/.exec(refusal) ?? [];
     survivor = deployment.machineOf(newer ?? named ?? '');

@@ -109,9 +109,10 @@ export function recover(deployment: Deployment, host: Host, isLost: (id: ServerI
     if (blocker !== null) throw new Error(blocker);
     const responded = responses.flatMap(({ status }) => (isError(status) ? [] : status.id));
     const unconfirmed = responses
-      .map(({ member }) => member.id)
-      .filter((id) => id !== host.id && !responded.includes(id) && !isLost(id));
-    if (unconfirmed.length > 0) throw new Error(`${NOT_LOST} ${unconfirmed}`);
+      .map(({ member }) => member)
+      .filter(({ id }) => id !== host.id && !responded.includes(id) && !isLost(id))
+      .map(({ id, address }) => `${id} at ${address}`);
+    if (unconfirmed.length > 0) throw new Error(`${NOT_LOST} ${unconfirmed.join(', ')}`);
     const clusterID = String(randomInteger(host.random, 0, 2 ** 31)).padStart(16, 'e');
     await writeRecord(store, RECOVERY, { clusterID, hasBegun: false });
   });
