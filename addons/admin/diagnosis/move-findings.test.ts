@@ -139,3 +139,13 @@ it('sends back a moved member only if it lacks the cluster ID', () => {
   expect(describeCluster({ all: NODES, a, c: { ...c, clusterID: '' } })).toContain(back);
   expect(describeCluster({ all: NODES, a, c })).not.toContain(back);
 });
+
+it('does not take a moved leader for a second one, if a follower vouches for it', () => {
+  const input = clusterFixture({ all: NODES, a: { address: newAddress('a') } });
+  const response = { kind: 'rejected', error: 'closed', isTLS: false } as const;
+  const listed = { id: 'a', address: '10.0.0.1:7400', via: '', response };
+  const servers = [...input.servers.toReversed(), listed];
+  const { leader, findings } = diagnoseCluster({ ...input, servers });
+  expect(leader).toBe('a');
+  expect(findings.map(({ code }) => code)).not.toContain('two-leaders');
+});
