@@ -120,13 +120,32 @@ function mayHaveLeader({ condition, status }: ServerView): boolean {
   return status === null ? condition !== 'empty' : status.leader !== '';
 }
 
+/**
+ * True if a voter that seems to be down may lead from a new address: another server has moved, and
+ * a voter cannot say whom it follows. Only beside a running quorum, so a loss is still reported.
+ */
+function mayHideMovedLeader({ servers, counts, reference }: ClusterView): boolean {
+  const hasMoved = ({ id, status }: ServerView): boolean =>
+    status !== null &&
+    reference?.members.some((one) => one.id === id && one.address !== status.address) === true;
+  return (
+    toleranceOf(counts) >= 0 &&
+    servers.some(hasMoved) &&
+    servers.some(({ isVoter, condition }) => isVoter && condition === 'raft-only')
+  );
+}
+
 /** True if so many voters are stopped, empty or leaderless that the rest are not a quorum. */
-export function isQuorumRuledOut({ servers, counts, reference, unlisted }: ClusterView): boolean {
+export function isQuorumRuledOut(cluster: ClusterView): boolean {
+  const { servers, counts, reference, unlisted } = cluster;
   // The voters may have changed.
   if (unlisted.length > 0) return false;
   // An empty server that knows no other voter cannot speak for the cluster it is meant to join.
   if (!reference?.hasData && counts.voters <= 1) return false;
-  const possible = servers.filter((server) => server.isVoter && mayHaveLeader(server));
+  const mayHaveMoved = mayHideMovedLeader(cluster);
+  const possible = servers.filter(
+    (one) => one.isVoter && (mayHaveLeader(one) || (mayHaveMoved && one.condition === 'down')),
+  );
   return toleranceOf({ voters: counts.voters, working: possible.length }) < 0;
 }
 

@@ -149,3 +149,15 @@ it('does not take a moved leader for a second one, if a follower vouches for it'
   expect(leader).toBe('a');
   expect(findings.map(({ code }) => code)).not.toContain('two-leaders');
 });
+
+it('does not rule out a moved leader if a voter cannot say whom it follows', () => {
+  const stayed = { ...NODES, ...LEADERLESS };
+  const a = { ...stayed, address: newAddress('a') };
+  const b = { kind: 'raft', id: 'b', term: 4, lastIndex: LAST + 1 } as const;
+  const c = CONNECTION_REFUSED;
+  expect(describeCluster({ a, b, c })).toMatch(/^UNKNOWN.*restart a at 10.0.0.1:7400/s);
+  expect(describeCluster({ a, b, c })).not.toContain('recover');
+  expect(describeCluster({ a: stayed, b, c })).toMatch(/^DOWN/);
+  expect(describeCluster({ a, b: stayed, c })).toMatch(/^DOWN/);
+  expect(describeCluster({ a, b: c, c })).toMatch(/^DOWN.*recover from a/s);
+});
