@@ -161,3 +161,13 @@ it('does not rule out a moved leader if a voter cannot say whom it follows', () 
   expect(describeCluster({ a, b: stayed, c })).toMatch(/^DOWN/);
   expect(describeCluster({ a, b: c, c })).toMatch(/^DOWN.*recover from a/s);
 });
+
+it.each([false, true])(
+  'has a step for a moved leader without a status (replicas: %s)',
+  (isReplica) => {
+    const a = { ...LEADERLESS, isReplica, unlisted: [{ id: 'b', address: newAddress('b') }] };
+    const text = describeCluster({ a, b: CONNECTION_REFUSED, c: TIMED_OUT });
+    expect(text).toContain('server-unlisted');
+    expect(/b returns no status.*restart it with its data/.test(text)).toBe(!isReplica);
+  },
+);

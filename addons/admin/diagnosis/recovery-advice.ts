@@ -122,7 +122,7 @@ export function recoveryRunbook(cluster: ClusterView): Advice[] {
 }
 
 /** Points to each server that may have a newer log than those that were found. */
-export function unlistedFindings({ unlisted }: ClusterView): Finding[] {
+export function unlistedFindings({ unlisted, reference }: ClusterView): Finding[] {
   return unlisted.map(({ id, address }) => ({
     code: 'server-unlisted',
     id,
@@ -130,6 +130,12 @@ export function unlistedFindings({ unlisted }: ClusterView): Finding[] {
     advice: [
       `run ${cliInvocation('status', address)}, and follow that advice instead of this`,
       `if ${id} is stopped, start it with its data`,
+      // A member that refuses this leader may accept one that it lists. Replicas always return a status.
+      ...(reference?.isReplica
+        ? []
+        : [
+            `if this persists, and ${id} returns no status, but its log shows that it leads, restart it with its data, so that another voter can lead`,
+          ]),
       `ONLY if ${id} is permanently lost or belongs to another cluster, and the quorum is lost, follow ${RUNBOOKS.quorumLoss}`,
     ],
   }));

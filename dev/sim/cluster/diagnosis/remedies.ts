@@ -92,6 +92,9 @@ const restart = on(({ deployment }, host) => {
   deployment.restart(host);
   return true;
 });
+const restartSilentLeader = on(
+  (scene, host) => host.isLeader && !scene.deployment.hasAdmin(host) && restart(scene, host.id),
+);
 const startStopped: Remedy = ({ deployment }) => restartAndReconnect(deployment);
 const add = on(({ deployment }, host) => addNode(deployment, host));
 const repairLinks = on(({ deployment }, host) => deployment.repairLinks([host]));
@@ -214,6 +217,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
     ({ deployment }) => deployment.repairLinks(deployment.hosts),
   ],
   [/^if this persists, (\S+) may have the longest log/, stopBlocker],
+  [/^if this persists, and (\S+) returns no status/, restartSilentLeader],
   [/^if (\S+) has moved there/, updateAddress],
   [/^if (\S+) has moved, join\(\) updates/, add],
   [/^if \S+ has moved, run .* members add (\S+) (\S+) (\S+)`/, addAs('add')],
