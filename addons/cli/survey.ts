@@ -1,4 +1,5 @@
 import { printable } from '../../internal/text.ts';
+import { sleep } from '../../internal/time/wait.ts';
 import { asError } from '../../raft/internal.ts';
 import type { UnreachablePeer } from '../admin/diagnosis/health-check.ts';
 import type { DiagnosisInput, StatusResponses } from '../admin/diagnosis/status-responses.ts';
@@ -29,6 +30,7 @@ async function probeLink(
 function newSurveyClient(connection: Connection): SurveyClient {
   return {
     nowMs: () => connection.clock.wallTime().getTime(),
+    sleep: (delayMs) => sleep(connection.clock, delayMs),
     query: (to) => queryMember(connection, to),
     async healthCheck(from, others, raftOnly) {
       const [check, ...links] = await Promise.all([

@@ -58,6 +58,8 @@ export interface StatusResponses {
 /** Status responses, plus the health checks of the members that completed one. */
 export interface DiagnosisInput extends StatusResponses {
   readonly healthChecks: ReadonlyMap<ServerID, HealthCheck>;
+  /** The members without the admin API that lack a committed entry, and stored none when watched. */
+  readonly stuck?: readonly ServerID[];
   /** The voters that an observer saw last, for when no server reports a configuration. */
   readonly lastKnownVoters?: readonly ServerID[];
 }

@@ -25,6 +25,7 @@ async function watch(...states: StatusOverrides[]): Promise<string[]> {
     const input = await collectHealthInput(
       {
         known,
+        sleep: () => Promise.reject(new Error('not needed')),
         nowMs: () => NOW_MS,
         query: async ({ id, address }) => {
           const response = servers.find((one) => one.address === address)?.response ?? TIMED_OUT;
@@ -66,6 +67,7 @@ it.each([
     await collectHealthInput(
       {
         known: new Routes(),
+        sleep: () => Promise.reject(new Error('not needed')),
         nowMs: () => NOW_MS,
         query: async ({ id, address }) => {
           const response = servers.find((one) => one.address === address)?.response ?? TIMED_OUT;
@@ -93,6 +95,7 @@ it("does not reach a clone's original through a non-voter that the clone has not
   const { servers } = await takeSurvey(
     {
       known: new Routes(),
+      sleep: () => Promise.reject(new Error('not needed')),
       nowMs: () => NOW_MS,
       query: async ({ id, address }) => {
         const found = [...original, ...clone].find((one) => one.address === address);
@@ -103,4 +106,33 @@ it("does not reach a clone's original through a non-voter that the clone has not
     'b.clone:7400',
   );
   expect(servers.map(({ address }) => address).sort()).toEqual(cloned.map((one) => one.address));
+});
+
+it.each([
+  ['stores nothing', LAST - 2, Number.POSITIVE_INFINITY, 'AT RISK', 3000],
+  ['has a slow disk', LAST - 2, 2000, 'HEALTHY', 2000],
+  ['is idle', LAST, Number.POSITIVE_INFINITY, 'HEALTHY', 0],
+])('watches a Go follower of a Go leader that %s', async (_, from, storesAtMs, health, tookMs) => {
+  const stateAt = (lastIndex: number) =>
+    clusterFixture({ all: { isReplica: false }, a: GO, c: { ...GO, lastIndex } }, MEMBERS, {
+      b: { isCommitting: true },
+    });
+  let nowMs = 0;
+  const input = await collectHealthInput(
+    {
+      known: new Routes(),
+      nowMs: () => NOW_MS,
+      sleep: async (delayMs) => {
+        nowMs += delayMs;
+      },
+      query: async ({ id, address }) => {
+        const { servers } = stateAt(nowMs < storesAtMs ? from : from + 1);
+        const response = servers.find((one) => one.address === address)?.response ?? TIMED_OUT;
+        return { id, address, response: { ...response }, via: '' };
+      },
+      healthCheck: async ({ id }) => stateAt(from).healthChecks.get(id) ?? expect.unreachable(),
+    },
+    MEMBERS[1]?.address ?? '',
+  );
+  expect([diagnoseCluster(input).health, nowMs]).toEqual([health, tookMs]);
 });

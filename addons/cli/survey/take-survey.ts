@@ -11,15 +11,15 @@ import {
 } from '../../admin/diagnosis/status-responses.ts';
 import type { Recipient } from '../connection.ts';
 import type { Routes } from './routes.ts';
+import { findStuckFollowers, type ProbeClient } from './stuck-followers.ts';
 
 /** Bounds a survey, because responses could keep listing new servers. */
 const MAX_SERVERS = 1024;
 
 /** Sends a survey's requests. The simulator has its own implementation. */
-export interface SurveyClient {
+export interface SurveyClient extends ProbeClient {
   /** Milliseconds since 1970. */
   nowMs(): number;
-  readonly query: (to: Recipient) => Promise<QueriedServer>;
   /** Tests the links to `others`, and to `raftOnly`, which lack the admin API. */
   healthCheck(
     to: Recipient,
@@ -152,7 +152,10 @@ export async function collectHealthInput(
   const cluster = buildClusterView(survey);
   const voters = cluster.servers.filter(({ isVoter }) => isVoter).map(({ id }) => id);
   if (voters.length > 0) client.known.voters = voters;
-  const healthChecks = await runHealthChecks(client, survey, cluster);
+  const [healthChecks, stuck] = await Promise.all([
+    runHealthChecks(client, survey, cluster),
+    findStuckFollowers(client, cluster),
+  ]);
   const peers = [...healthChecks.values()].flatMap(({ replica }) => replica?.peers ?? []);
   const wasQueried = (peer: Recipient): boolean =>
     survey.servers.some(({ id, address }) => id === peer.id || address === peer.address);
@@ -162,6 +165,7 @@ export async function collectHealthInput(
     ...survey,
     servers: [...survey.servers, ...more],
     healthChecks,
+    stuck,
     lastKnownVoters: client.known.voters,
   };
 }

@@ -18,6 +18,7 @@ const PLAIN = { serves: 'admin' } as const;
 /** Returns what `status` says about a missing cluster ID, as `code id: advice`. */
 async function findingsAt(sim: ScriptedCluster, { address }: RunningServer) {
   const client: SurveyClient = {
+    sleep: () => Promise.reject(new Error('not needed')),
     nowMs: () => 0,
     known: { identity: { clusterID: '', clusterName: '' }, members: [], voters: [] },
     healthCheck: () => Promise.reject(new Error('not needed')),

@@ -46,6 +46,7 @@ function newStatusClient({ site }: ReplicaOperator, call: SendAdminRequest): Sur
       }),
     );
   return {
+    sleep: () => Promise.reject(new Error('every replica serves the admin API')),
     nowMs: () => site.network.scheduler.nowMs,
     query: async (to) => ({
       id: to.id,
