@@ -323,6 +323,39 @@ it('keeps a durable snapshot when an old one cannot be reaped, and reaps it late
   expect(await readdir(join(base, 'snapshots'))).toHaveLength(1);
 });
 
+it.each([
+  ['its removal', (call) => call.startsWith('remove ')],
+  ['the sync after its rename', (_, previous) => /^rename .*\.tmp$/.test(previous)],
+])('frees a reaped snapshot later if %s fails', async (_, fails) => {
+  const { measure, sizeOf } = nodeFileSystem;
+  const disk = Object.assign(new WatchedFileSystem(), { measure, sizeOf });
+  const store = await newStore(disk);
+  const old = await takeSnapshot(store, 10);
+  disk.failOn = (call) => fails(call, disk.calls.at(-2));
+  const id = await takeSnapshot(store, 11);
+  // As part of the next snapshot, its size would be promised to commands.
+  expect(await store.measureSpace(id)).toMatchObject({ unfinishedBytes: 0, replaceableBytes: 10 });
+  disk.failOn = () => false;
+  disk.calls.length = 0;
+  await store.reapEarly(id);
+  expect(disk.calls.slice(0, 2)).toEqual(['syncDirectory snapshots', `remove ${old}.tmp`]);
+  expect(await readdir(join(base, 'snapshots'))).toEqual([id]);
+  expect(await store.measureSpace(id)).toMatchObject({ replaceableBytes: 0 });
+});
+
+it('frees a canceled snapshot later if its removal fails, and keeps one in progress', async () => {
+  const disk = new WatchedFileSystem();
+  const store = await newStore(disk);
+  const canceled = await store.create(1, 10, 3, configuration, 2, addressTransport);
+  const open = await store.create(1, 11, 3, configuration, 2, addressTransport);
+  disk.failOn = (call) => call.startsWith('remove ');
+  await expect(canceled.cancel()).rejects.toThrow('injected failure');
+  disk.failOn = () => false;
+  await store.reapSnapshots();
+  expect(await readdir(join(base, 'snapshots'))).toEqual([`${open.id()}.tmp`]);
+  await open.cancel();
+});
+
 it('removes a leftover temporary directory before the first snapshot after a restart', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);
