@@ -58,6 +58,8 @@ export class Deployment {
   readonly counts: Record<string, number> = {};
   /** The machines that have lost their data, and kept their server ID. */
   readonly emptied = new Set<Host>();
+  /** The servers that the operator has removed at some time. */
+  readonly removed = new Set<ServerID>();
   /** The empty machines that wait for a recovery. */
   readonly keptStopped = new Set<Host>();
   /** The processes whose `join` has failed. */

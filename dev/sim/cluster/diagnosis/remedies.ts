@@ -113,6 +113,12 @@ const recoverBesideGo: Remedy = (scene) => areMissingLost(scene) && recoverInCod
 const removeIfLost: Remedy = ({ deployment }, id) =>
   deployment.hasLostData(id) && removeNode(deployment, id);
 
+const retireIfRemoved = on(({ deployment }, host) => {
+  const isRemoved = deployment.removed.has(host.id);
+  if (isRemoved) deployment.lose(host);
+  return isRemoved;
+});
+
 const replaceIfLost: Remedy = (scene, id) => {
   const voters = votersOf(scene).map((row) => row.id);
   return replaceDisk(scene.deployment, scene.ledger, id, voters);
@@ -222,6 +228,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^if (\S+) has moved, join\(\) updates/, add],
   [/^if \S+ has moved, run .* members add (\S+) (\S+) (\S+)`/, addAs('add')],
   [/^otherwise, restart \S+ with seeds.* --nonvoter (\S+) (\S+) (\S+)`/, bringBack],
+  [/^if it was removed, stop (\S+)/, retireIfRemoved],
   [/^if it is new, .* members add \S+ (\S+)/, add],
   [/^only if the cluster is new.* members add/, addEmptyServers],
   [/^start another voter|^add a voter on/, addAnotherVoter],
@@ -245,7 +252,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^(A Raft node that lost|the intact voters must|a large state takes)/, nothing],
   [/^if this persists, read their logs/, nothing],
   // No run meets such a condition.
-  [/^if (a reset left|it was removed|the disk of)|^or (lower the retain|free the)/, nothing],
+  [/^if (a reset left|the disk of)|^or (lower the retain|free the)/, nothing],
   [/^(otherwise, )?both clusters|lists none of the other voters|#all-data-is-gone/, nothing],
 ];
 

@@ -31,7 +31,9 @@ export function restartAndReconnect(deployment: Deployment): boolean {
 export async function removeNode(deployment: Deployment, id: ServerID): Promise<boolean> {
   const { leader } = deployment;
   if (leader === undefined || listedBy(leader, id) === undefined) return false;
-  return (await members(deployment, leader.address, { action: 'remove', id })) === null;
+  const isRemoved = (await members(deployment, leader.address, { action: 'remove', id })) === null;
+  if (isRemoved) deployment.removed.add(id);
+  return isRemoved;
 }
 
 /** "Add a node" and "Change IP address", unless `join` does that. */
