@@ -1,4 +1,4 @@
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
@@ -343,17 +343,28 @@ it.each([
   expect(await store.measureSpace(id)).toMatchObject({ replaceableBytes: 0 });
 });
 
-it('frees a canceled snapshot later if its removal fails, and keeps one in progress', async () => {
+it('retries a failed cancel() at the next snapshot, and keeps one in progress', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);
-  const canceled = await store.create(1, 10, 3, configuration, 2, addressTransport);
-  const open = await store.create(1, 11, 3, configuration, 2, addressTransport);
+  const create = (index) => store.create(1, index, 3, configuration, 2, addressTransport);
+  const [canceled, open] = [await create(10), await create(11)];
   disk.failOn = (call) => call.startsWith('remove ');
   await expect(canceled.cancel()).rejects.toThrow('injected failure');
   disk.failOn = () => false;
-  await store.reapSnapshots();
+  await (await create(12)).cancel();
   expect(await readdir(join(base, 'snapshots'))).toEqual([`${open.id()}.tmp`]);
   await open.cancel();
+});
+
+it('counts only its own temporary directories as unfinished', async () => {
+  const store = await newStore(nodeFileSystem);
+  await mkdir(join(base, 'snapshots', 'backup.tmp'));
+  await writeFile(join(base, 'snapshots', 'backup.tmp', 'state.bin'), 'a copy');
+  const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
+  await sink.write(utf8('some bytes'));
+  await (await sink.read()).reader.close();
+  expect(await store.measureSpace()).toMatchObject({ unfinishedBytes: 10, replaceableBytes: 0 });
+  await sink.cancel();
 });
 
 it('removes a leftover temporary directory before the first snapshot after a restart', async () => {

@@ -7,12 +7,15 @@ export const TEMPORARY_SUFFIX = '.tmp';
 const OUR_TEMPORARY_NAME = /^\d+-\d+-\d+\.tmp$/;
 const FAILURE = 'failed to delete temporary snapshot directory';
 
-/** Deletes a store's temporary directories, and remembers those that it could not delete. */
+/** Tracks a store's temporary directories by name, until they are finished or deleted. */
 export class TemporaryDirectories {
+  /** Those that are being written or deleted. */
+  readonly inUse = new Set<string>();
+  /** Those whose deletion has failed, and that wait for {@link retry}. */
+  readonly undeleted = new Set<string>();
   readonly #fileSystem: FileSystem;
   readonly #path: string;
   readonly #logger: Logger;
-  readonly #undeleted = new Set<string>();
 
   constructor(fileSystem: FileSystem, path: string, logger: Logger) {
     this.#fileSystem = fileSystem;
@@ -20,40 +23,35 @@ export class TemporaryDirectories {
     this.#logger = logger;
   }
 
-  /** The names of the directories that wait for {@link retry}. Nothing writes to them. */
-  get undeleted(): ReadonlySet<string> {
-    return this.#undeleted;
-  }
-
-  /** Deletes the directory of a snapshot that was never finished. Logs a failure, and rejects. */
-  async remove(name: string): Promise<void> {
+  /** Deletes a temporary directory. Logs a failure, and rejects. */
+  async remove(name: string, wasRenamed = false): Promise<void> {
     const path = this.#fileSystem.join(this.#path, name);
     try {
+      // Without this sync, a power loss could restore the old name of a half-deleted snapshot.
+      if (wasRenamed) await this.#fileSystem.syncDirectory(this.#path);
       await this.#fileSystem.remove(path);
-      this.#undeleted.delete(name);
+      this.undeleted.delete(name);
     } catch (thrown) {
-      this.#undeleted.add(name);
+      this.undeleted.add(name);
       const error = asError(thrown);
       this.#logger.error({ path, error }, FAILURE);
       throw error;
+    } finally {
+      this.inUse.delete(name);
     }
   }
 
-  /** Like {@link remove}, for a snapshot that was renamed in order to delete it. */
-  async removeRenamed(name: string): Promise<void> {
-    try {
-      // Without this sync, a power loss could restore the old name of a half-deleted snapshot.
-      await this.#fileSystem.syncDirectory(this.#path);
-    } catch (thrown) {
-      this.#undeleted.add(name);
-      throw thrown;
-    }
-    await this.remove(name);
+  /** Deletes a finished snapshot. It is renamed first, so that a crash leaves none half deleted. */
+  async reap(id: string): Promise<void> {
+    const path = this.#fileSystem.join(this.#path, id);
+    await this.#fileSystem.rename(path, path + TEMPORARY_SUFFIX);
+    this.inUse.add(id + TEMPORARY_SUFFIX);
+    await this.remove(id + TEMPORARY_SUFFIX, true);
   }
 
   /** Tries the failed deletions again. Never rejects. */
   async retry(): Promise<void> {
-    for (const name of [...this.#undeleted]) await this.removeRenamed(name).catch(() => {});
+    for (const name of [...this.undeleted]) await this.remove(name, true).catch(() => {});
   }
 
   /** Deletes what a crash has left behind. Never rejects. */
