@@ -15,6 +15,7 @@ import {
   correctAddress,
   electWithout,
   moveBack,
+  recoverAmongSurvivors,
   recoverFrom,
   recoverInCode,
   removeAndReset,
@@ -161,6 +162,12 @@ const advertise = on(({ deployment }, host, listed) => {
   return true;
 });
 
+const addAdminAPI = on(({ deployment }, host) => {
+  deployment.settingsOf(host).serves = 'admin';
+  deployment.restart(host);
+  return true;
+});
+
 /** For one that cannot be added, "A server does not join" says to check the network. */
 const addEmptyServers: Remedy = async ({ deployment }) => {
   for (const host of deployment.running.filter(isEmpty)) {
@@ -190,6 +197,10 @@ const recoverAny: Remedy = (scene, unlisted = '') => {
   return survivor !== undefined && deployment.hasLostData(unlisted) && recover(scene, survivor.id);
 };
 
+/** For survivors that omit each other, so that no single `status` justifies a recovery. */
+const recoverNewest: Remedy = (scene) =>
+  !areMissingLost(scene) && recoverAmongSurvivors(scene.deployment);
+
 const ACTIONS: Record<Action, Remedy> = {
   'check-network': onAll(checkLinks),
   'check-links': onAll(checkLinks),
@@ -207,6 +218,7 @@ const ACTIONS: Record<Action, Remedy> = {
 /** The advice that has no actions. The first pattern that matches applies. */
 const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/restart (\S+) with (\S+) as its advertised address/, advertise],
+  [/^restart (\S+) with serveAdmin/, addAdminAPI],
   [START_AT, startAt],
   [/^start (\S+), which \S+ knows.* transfer (\S+)/, startOrTransfer],
   [/ transfer (\S+) (\S+)`/, transfer],
@@ -236,6 +248,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^if (\S+) (?:ever had data|lost its data or was reset).*#a-disk-is-lost/, replaceIfLost],
   [/^otherwise, reset (\S+),.*--accept-data-loss (\S+)/s, forceReset],
   [/^ONLY if (?:(\S+) is|they are) permanently lost.*#recovering-from-quorum/, recoverAny],
+  [/^before any recovery, run status/, recoverNewest],
   [/#recover-with-go-servers/, recoverBesideGo],
   [/^(?:or )?enlarge the disk of (\S+),/, addSpace],
   [
@@ -245,7 +258,6 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   // The operator waits between rounds, and runs `status` against every server in each.
   [/^(wait|check again|first follow|follow the advice|inspect|see docs|leave)/, nothing],
   [/^run \S+ .* status \S+`( on|, and follow)|query (one of them|another server)/, nothing],
-  [/^before any recovery, run status/, nothing], // see `areMissingLost`
   [/^(check that this is the Raft port|in a Node program|if that says)/, nothing],
   // These only explain, or warn.
   [/^check .* first, and do not recover|is not at its listed address/, nothing],

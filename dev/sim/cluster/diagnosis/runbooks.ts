@@ -215,12 +215,28 @@ export async function recoverFrom(deployment: Deployment, first: Host): Promise<
   return false;
 }
 
+function newestOf(hosts: readonly Host[]): Host {
+  return hosts.reduce((newest, host) =>
+    isUpToDate(endOf(newest.disk.visible), endOf(host.disk.visible)) ? newest : host,
+  );
+}
+
+/** Steps 1 and 3 of that runbook: every survivor's `status` counts, and the newest log in any. */
+export async function recoverAmongSurvivors(deployment: Deployment): Promise<boolean> {
+  const survivors = deployment.hosts.filter((host) => !isEmpty(host));
+  const isAsked = (host: Host) => deployment.running.includes(host) && deployment.hasAdmin(host);
+  if (survivors.length < 2 || !survivors.every(isAsked) || deployment.leader) return false;
+  const newest = newestOf(survivors);
+  const members = newest.raft?.status().members ?? [];
+  const voters = members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
+  const lost = voters.filter(({ id }) => deployment.hasLostData(id));
+  return lost.length > 0 && 2 * lost.length >= voters.length && recoverFrom(deployment, newest);
+}
+
 /** "Recover with Go servers or a custom store". */
 export function recoverInCode(deployment: Deployment): Promise<boolean> {
   for (const host of deployment.hosts) deployment.stop(host);
-  const survivor = deployment.hosts.reduce((newest, host) =>
-    isUpToDate(endOf(newest.disk.visible), endOf(host.disk.visible)) ? newest : host,
-  );
+  const survivor = newestOf(deployment.hosts);
   deployment.move(survivor);
   const { id, address } = survivor;
   deployment.settingsOf(survivor).once = { recovers: new Configuration([{ id, address }]) };
