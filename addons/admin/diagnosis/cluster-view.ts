@@ -122,14 +122,13 @@ function mayHaveLeader({ condition, status }: ServerView): boolean {
 
 /**
  * True if a voter that seems to be down may lead from a new address: another server has moved, and
- * a voter cannot say whom it follows. Only beside a running quorum, so a loss is still reported.
+ * a voter cannot say whom it follows.
  */
-function mayHideMovedLeader({ servers, counts, reference }: ClusterView): boolean {
+function mayHideMovedLeader({ servers, reference }: ClusterView): boolean {
   const hasMoved = ({ id, status }: ServerView): boolean =>
     status !== null &&
     reference?.members.some((one) => one.id === id && one.address !== status.address) === true;
   return (
-    toleranceOf(counts) >= 0 &&
     servers.some(hasMoved) &&
     servers.some(({ isVoter, condition }) => isVoter && condition === 'raft-only')
   );

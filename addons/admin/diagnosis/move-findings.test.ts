@@ -160,6 +160,9 @@ it('does not rule out a moved leader if a voter cannot say whom it follows', () 
   expect(describeCluster({ a: stayed, b, c })).toMatch(/^DOWN/);
   expect(describeCluster({ a, b: stayed, c })).toMatch(/^DOWN/);
   expect(describeCluster({ a, b: c, c })).toMatch(/^DOWN.*recover from a/s);
+  const members = [...MEMBERS, { id: 'd', address: 'd:7400', suffrage: ServerSuffrage.Voter }];
+  const ofFour = diagnoseCluster(clusterFixture({ a, b, c, d: c }, members));
+  expect(ofFour.health).toBe('UNKNOWN');
 });
 
 it.each([false, true])(
