@@ -20,6 +20,7 @@ export const RUNBOOKS = Object.freeze({
   newerRelease: 'docs/operations/upgrading.md#data-written-by-a-newer-release',
   onlyVoter: 'docs/operations/disaster-recovery.md#the-only-voter-is-corrupt',
   quorumLoss: 'docs/operations/disaster-recovery.md#recovering-from-quorum-loss',
+  recoverInCode: 'docs/operations/disaster-recovery.md#recover-with-go-servers-or-a-custom-store',
   reset: 'docs/operations/disaster-recovery.md#reset-a-server',
   resetRefused: 'docs/operations/disaster-recovery.md#if-the-reset-is-refused',
   separateDisks: 'docs/operations/deployment.md#snapshots-on-another-disk',

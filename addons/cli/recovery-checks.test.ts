@@ -119,6 +119,13 @@ it('does not treat a member that rejected the certificate as unreachable', () =>
   );
 });
 
+it('does not advise stopping a member without a status, whose log may be the newest', () => {
+  const responses = members.map((member) => ({ member, status: new NoStatusError('no status') }));
+  const blocker = findRecoveryBlocker({ id: 'a', ...LOG, members }, responses);
+  expect(blocker).toMatch(/newest log: follow \S+#recover-with-go-servers/);
+  expect(blocker).not.toContain('stop it');
+});
+
 it('strips control characters from server-supplied text', () => {
   expect(printable('é\u001b[2J\r\n\u009b\u202eok')).toBe('é[2Jok');
 });

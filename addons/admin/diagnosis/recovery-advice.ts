@@ -16,10 +16,6 @@ import type { Advice, Finding } from './diagnosis-types.ts';
 import { movedAdvice } from './move-findings.ts';
 import { toleranceOf } from './summary.ts';
 
-/** A server without the admin API does not report the term of its last entry. */
-const WITH_RAFT_ONLY =
-  'docs/operations/disaster-recovery.md#recover-with-go-servers-or-a-custom-store';
-
 /** A nonvoter sends no requests, so the servers that have missed its addition may not know of it. */
 const askOmitted = ({ reference }: Pick<ClusterView, 'reference'>): Advice[] =>
   reference?.isReplica
@@ -29,6 +25,7 @@ const askOmitted = ({ reference }: Pick<ClusterView, 'reference'>): Advice[] =>
           'non-voters too, and use the newest log',
       ];
 
+/** A server without the admin API does not report the term of its last entry. */
 const hasRaftOnly = (servers: readonly ServerView[]): boolean =>
   servers.some(({ condition }) => condition === 'raft-only');
 
@@ -60,7 +57,7 @@ export function recoveryAdvice({ servers, clusterID, reference }: ClusterView): 
   if (unverified.length > 0)
     return [`first follow the advice for ${namesOf(unverified)}, then check again`];
   if (hasRaftOnly(servers)) {
-    return [`if the missing servers are permanently lost, see ${WITH_RAFT_ONLY}`];
+    return [`if the missing servers are permanently lost, see ${RUNBOOKS.recoverInCode}`];
   }
   const survivor = survivorOf(servers);
   if (!survivor?.status) {
@@ -106,7 +103,7 @@ export function recoveryRunbook(cluster: ClusterView): Advice[] {
   if (mayHaveNewerLog || unlisted.length > 0) return [];
   const premise =
     'ONLY if you have confirmed that the missing servers and their disks are permanently lost';
-  if (hasRaftOnly(servers)) return [`${premise}, see ${WITH_RAFT_ONLY}`];
+  if (hasRaftOnly(servers)) return [`${premise}, see ${RUNBOOKS.recoverInCode}`];
   const survivor = survivorOf(servers);
   if (survivor === undefined) return [`${premise}, restore a backup: see ${runbooks.allDataLost}`];
   return [

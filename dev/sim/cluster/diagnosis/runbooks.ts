@@ -192,9 +192,10 @@ export async function recoverFrom(deployment: Deployment, first: Host): Promise<
       if (plan.hasGoServer || !survivor.knowsCluster) deployment.move(survivor);
       return rebuildAround(deployment, survivor);
     }
-    if (refusal.includes('may still be running')) {
-      for (const host of running) if (!deployment.hasAdmin(host)) stopped.add(host);
-      continue;
+    const isRaftOnly = (host: Host) => !deployment.hasAdmin(host) && !stopped.has(host);
+    if (refusal.includes('#recover-with-go-servers') && running.some(isRaftOnly)) {
+      if (deployment.hosts.every((host) => running.includes(host)))
+        return recoverInCode(deployment);
     }
     const isNonvoter = deployment.site.machines.nonvoters.has(survivor.id);
     if (isNonvoter && refusal.includes('stop the other survivors')) {
