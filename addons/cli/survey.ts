@@ -16,7 +16,7 @@ async function probeLink(
   to: Recipient,
 ): Promise<UnreachablePeer[]> {
   // A request is never relayed twice.
-  if (connection.routes.needsRelay.has(from.address)) return [];
+  if (connection.routes.needsRelay(from)) return [];
   try {
     const { id } = await connection.probe({ to, via: from }, HEALTH_PROBE_TIMEOUT_MS);
     return [to.id, ''].includes(id) ? [] : [{ id: to.id, error: `${id} responds at its address` }];

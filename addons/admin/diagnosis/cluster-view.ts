@@ -190,6 +190,8 @@ function findQueryResult(survey: StatusResponses, member: Server): QueriedServer
     servers.find(
       ({ id, response }) => [member.id, ''].includes(id) && idIn(response) === member.id,
     ) ??
+    // An outdated server may also list it at a former address, whose closed port says nothing.
+    servers.find(({ id, address }) => id === member.id && address === member.address) ??
     servers.find(({ id }) => id === member.id) ??
     servers.find(({ address }) => address === member.address)
   );
