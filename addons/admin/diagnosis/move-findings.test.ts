@@ -174,3 +174,20 @@ it.each([false, true])(
     expect(/b returns no status.*restart it with its data/.test(text)).toBe(!isReplica);
   },
 );
+
+it('does not take a closed port at a former address for a stopped voter', () => {
+  const fixture = clusterFixture({ a: TIMED_OUT, b: TIMED_OUT, c: NODES });
+  const former = ['a', 'b'].map((id) => ({
+    id,
+    address: `old-${id}:7400`,
+    response: CONNECTION_REFUSED,
+    via: '',
+  }));
+  const { health } = diagnoseCluster({ ...fixture, servers: [...former, ...fixture.servers] });
+  expect(health).toBe('UNKNOWN');
+});
+
+it('sends a moved voter back if its roll call finds no majority', () => {
+  const text = describeCluster({ a: waiting('a', 'a'), b: TIMED_OUT, c: TIMED_OUT });
+  expect(text).toMatch(/voters-moved: .*restart a at 10.0.0.1:7400/);
+});
