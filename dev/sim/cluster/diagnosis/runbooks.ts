@@ -52,7 +52,11 @@ export async function addNode(deployment: Deployment, host: Host): Promise<boole
   const action = isNonvoter ? 'addNonvoter' : 'add';
   const refusal = await members(deployment, leader.address, { action, id, address });
   if (refusal === null) return true;
-  if (refusal.message.includes('remove its ID first')) return removeNode(deployment, id);
+  if (refusal.message.includes('remove its ID first')) {
+    const isRemoved = await removeNode(deployment, id);
+    if (isRemoved) await startEmpty(deployment, [host]);
+    return isRemoved;
+  }
   // A lost member at that address has a finding of its own.
   const holder = leader.raft?.status().members.find((member) => member.address === address);
   if (holder === undefined || holder.id === id || deployment.hasLostData(holder.id)) return false;
