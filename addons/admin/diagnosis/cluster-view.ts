@@ -216,11 +216,20 @@ function responseElsewhere(
 }
 
 /** Returns the roll call that has found the most voters, since each server has its own seeds. */
-function rollCallOf(statuses: readonly AdminStatus[]): RollCallView | null {
+function rollCallOf(
+  statuses: readonly AdminStatus[],
+  emptied: readonly ServerID[],
+): RollCallView | null {
   const all = statuses.flatMap((reporter) =>
     reporter.rollCall ? { ...reporter.rollCall, reporter } : [],
   );
-  return all.toSorted((one, other) => one.missing.length - other.missing.length)[0] ?? null;
+  const [best] = all.toSorted((one, other) => one.missing.length - other.missing.length);
+  if (best === undefined) return null;
+  // The reporter may not know that it, or a voter that it has found, has lost its data.
+  const voters = best.reporter.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
+  const intact = voters.filter(({ id }) => !best.missing.includes(id) && !emptied.includes(id));
+  const isEnough = toleranceOf({ voters: voters.length, working: intact.length }) >= 0;
+  return { ...best, hasMajority: best.hasMajority && isEnough };
 }
 
 /** Returns a member's current address and response. A roll call overrides the listed address. */
@@ -410,8 +419,9 @@ export function buildClusterView(survey: StatusResponses): ClusterView {
   const claim = leaderClaim(survey, own);
   const newest = own.toSorted(byNewestLog);
   const reference = claim ?? newest.find(({ members }) => members.length > 0) ?? newest[0] ?? null;
-  const rollCall = claim === undefined ? rollCallOf(own) : null;
-  const servers = serversOf(survey, identity, reference, emptiedVoters(own, claim), rollCall);
+  const emptied = emptiedVoters(own, claim);
+  const rollCall = claim === undefined ? rollCallOf(own, emptied) : null;
+  const servers = serversOf(survey, identity, reference, emptied, rollCall);
   const voters = servers.filter(({ isVoter }) => isVoter);
   const working = voters.filter(({ isWorking }) => isWorking);
   // A server in a later term rejects this leader, which has not noticed yet.

@@ -191,3 +191,10 @@ it('sends a moved voter back if its roll call finds no majority', () => {
   const text = describeCluster({ a: waiting('a', 'a'), b: TIMED_OUT, c: TIMED_OUT });
   expect(text).toMatch(/voters-moved: .*restart a at 10.0.0.1:7400/);
 });
+
+it('does not count an emptied voter toward the majority of its own roll call', () => {
+  const b = { ...NODES, ...LEADERLESS, emptiedVoters: ['a'] };
+  const text = describeCluster({ a: waiting('a', 'ab'), b, c: CONNECTION_REFUSED });
+  expect(text).not.toContain('members gone');
+  expect(text).toContain('quorum-');
+});
