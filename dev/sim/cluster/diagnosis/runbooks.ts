@@ -208,6 +208,7 @@ export async function recoverFrom(deployment: Deployment, first: Host): Promise<
     }
     deployment.start(survivor);
     if (refusal.startsWith(NOT_LOST)) {
+      for (const host of running) deployment.start(host);
       const hasRepaired = restartAndReconnect(deployment);
       for (const host of running) await correctAddress(deployment, host);
       if (!hasRepaired) moveBackUnreached(deployment, refusal);
