@@ -10,6 +10,7 @@ import { ZERO_TIME } from '../internal/time/timestamp.ts';
 import { LogType } from '../raft/ports/log.ts';
 import { newLMDBStore } from './lmdb/index.ts';
 import { newWALStore } from './wal/index.ts';
+import { readWatermark } from './watermark.ts';
 
 const KEYS = ['ClusterID', 'CurrentTerm', 'LastVoteTerm'];
 const OPENERS = { newWALStore, newLMDBStore };
@@ -27,6 +28,7 @@ import { newLMDBStore } from './store/lmdb/index.ts';
 import { newWALStore } from './store/wal/index.ts';
 const [opener, path, ...bits] = process.argv.slice(2);
 const intact = fs.readFileSync(path + '/data.mdb');
+const watermark = fs.readFileSync(path + '/watermark');
 for (const bit of bits) {
   const bytes = Buffer.from(intact);
   bytes[bit >> 3] ^= 1 << (bit & 7);
@@ -34,6 +36,11 @@ for (const bit of bits) {
     fs.rmSync(path + '/' + file, { force: true });
   }
   fs.writeFileSync(path + '/data.mdb', bytes);
+  // A corrupt transaction ID can look like a commit that LMDB has undone. Only the watermark tells.
+  const offset = (bit >> 3) % ${PAGE_BYTES};
+  if (bit >> 3 < ${2 * PAGE_BYTES} && offset >= ${META.transaction}) {
+    fs.writeFileSync(path + '/watermark', watermark);
+  }
   let store;
   try {
     store = await { newLMDBStore, newWALStore }[opener]({ path });
@@ -54,7 +61,7 @@ const directory = await mkdtemp(
 );
 afterAll(() => rm(directory, { recursive: true }));
 
-/** Returns a store directory as it would look if the process were killed right after voting. */
+/** Returns a store directory as it would look if the process were killed soon after voting. */
 async function killedStore(opener: keyof typeof OPENERS): Promise<string> {
   const path = await mkdtemp(join(directory, opener));
   const store = await OPENERS[opener]({ path });
@@ -62,6 +69,11 @@ async function killedStore(opener: keyof typeof OPENERS): Promise<string> {
   store.stageCommitIndex(1);
   await store.storeLogs([1, 2].map((index) => ({ ...entry, index, appendedAt: ZERO_TIME })));
   for (const key of KEYS) await store.setUint64(utf8(key), 7);
+  const file = await readFile(join(path, 'data.mdb'));
+  const ids = [0, PAGE_BYTES].map((page) => file.readInt32LE(page + META.transaction));
+  await expect
+    .poll(() => readWatermark(path), { timeout: TEST_MS })
+    .toMatchObject({ transaction: Math.max(...ids) });
   await cp(path, `${path}-killed`, { recursive: true });
   await store.close();
   return `${path}-killed`;
