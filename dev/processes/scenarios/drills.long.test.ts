@@ -2,7 +2,6 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { TestCA } from '../../fixtures/certificates.ts';
-import { waitFor } from '../cluster/wait.ts';
 import { keysOf } from '../cluster/writers.ts';
 import { SmallDisk } from '../faults/small-disk.ts';
 import { Drill, NAMES } from './drill.ts';
@@ -90,19 +89,10 @@ it('diagnoses and recovers from a full disk', async ({ skip }) => {
     await drill.removeEmptyVoter('c');
     await drill.waitForStatus(/^HEALTHY/);
     await disk.fill();
-    await waitFor('c to stop', async () => {
-      await drill.write(1, MIB / 2);
-      return /\bc +\S+ +DOWN/.test((await drill.quorate('status', drill.address('a'))).text);
-    });
-    // The leader knows the cause only if c reported it in a response before stopping.
-    await drill.waitForStatus(
-      /its disk is full|run `npx --no-install quorate status DIR` on its machine/,
-    );
-    const output = await drill.waitForStatus(/its disk is full/, drill.data('c'));
-    expect(output).toMatch(/free space on .*; start it/);
-    await drill.cluster.stop('c', 'SIGTERM');
+    const output = await drill.waitForStatus(/^AT RISK .* c \S+ FULL/);
+    expect(output).toContain('enlarge the disk of c');
+    await drill.write(4, MIB / 2);
     await disk.drain();
-    await drill.cluster.start('c');
     expect(await drill.lostKeys()).toEqual([]);
   } finally {
     await drill.cluster.stop('c');
