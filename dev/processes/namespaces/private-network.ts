@@ -45,9 +45,10 @@ export class PrivateNetwork {
 
   /** Creates a host. Its ARP entries are fixed, so that an unused address is silent. */
   async plug(host: number): Promise<void> {
+    // A peer that is dialing this address can create an entry first.
     const neighbors = Array.from(
       { length: HOSTS },
-      (_, at) => `neighbor add ${ipOf(at + 1)} lladdr ${macOf(at + 1)} dev eth0`,
+      (_, at) => `neighbor replace ${ipOf(at + 1)} lladdr ${macOf(at + 1)} dev eth0`,
     );
     const setup = [
       'link set lo up',
