@@ -22,8 +22,12 @@ const askOmitted = ({ reference }: Pick<ClusterView, 'reference'>): Advice[] =>
     ? []
     : [
         'before any recovery, run status on every surviving server that is not shown here, ' +
-          'non-voters too, and use the newest log',
+          'non-voters too, and use the newest log: first by term, and then by entry',
       ];
+
+/** The index alone would mislead: a deposed leader can have the longest log. */
+const endOf = ({ lastIndex, lastTerm }: AdminStatus): string =>
+  `entry ${humanizeCount(lastIndex)} of term ${lastTerm}`;
 
 /** A server without the admin API does not report the term of its last entry. */
 const hasRaftOnly = (servers: readonly ServerView[]): boolean =>
@@ -72,7 +76,7 @@ export function recoveryAdvice({ servers, clusterID, reference }: ClusterView): 
     ...askOmitted({ reference }),
     step(
       `ONLY if the missing servers are permanently lost, recover from ${id}, which has the newest log of the ` +
-        `reachable servers. Writes after entry ${humanizeCount(newest.lastIndex)} will be lost. ` +
+        `reachable servers. Writes after ${endOf(newest)} will be lost. ` +
         `Follow ${runbooks.quorumLoss}`,
       ['recover'],
       [id, ...idsOf(newest.isReplica ? unobserved : others)],
@@ -106,12 +110,13 @@ export function recoveryRunbook(cluster: ClusterView): Advice[] {
   if (hasRaftOnly(servers)) return [`${premise}, see ${RUNBOOKS.recoverInCode}`];
   const survivor = survivorOf(servers);
   if (survivor === undefined) return [`${premise}, restore a backup: see ${runbooks.allDataLost}`];
+  const end = survivor.status ? `, up to ${endOf(survivor.status)}` : '';
   return [
     ...movedAdvice(cluster),
     ...askOmitted(cluster),
     step(
       `${premise}, follow ${runbooks.quorumLoss}. ` +
-        `Of the reachable servers, ${survivor.id} has the newest log`,
+        `Of the reachable servers, ${survivor.id} has the newest log${end}`,
       ['follow-runbook'],
       [survivor.id],
     ),
