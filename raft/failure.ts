@@ -43,7 +43,14 @@ function newReason(code: string, detail: string, entry = ''): Reason {
   return { code, summary, detail, entry };
 }
 
+/** The summary of a peer's refusal during a migration, which `status` explains to any caller. */
+export const UNKNOWN_SENDER_SUMMARY =
+  'it does not know this server, and one of them has no cluster ID';
+
 function parseRemoteReason(text: string): Reason {
+  if (/^server ".*" has no cluster ID to compare/.test(text)) {
+    return { ...newReason('ERR_REMOTE', text), summary: UNKNOWN_SENDER_SUMMARY };
+  }
   const [pattern, code = 'ERR_REMOTE'] = REMOTE_TEXTS.find(([one]) => one.test(text)) ?? [];
   return newReason(code, text, pattern?.exec(text)?.[1]);
 }
