@@ -86,7 +86,7 @@ it('reports a failed shrink, and resumes when a later one succeeds', async () =>
   expect(leader.raft.status().blockedShrink).toBeNull();
 });
 
-it('holds commands and snapshots during a copy, but not for good, nor a shutdown', async () => {
+it('holds commands and snapshots during a copy, but not forever, nor a shutdown', async () => {
   const { disk, leader, time } = await startTight();
   disk.copy = () => new Promise(() => {});
   const { raft } = leader;

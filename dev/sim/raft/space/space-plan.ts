@@ -16,6 +16,6 @@ export interface SpacePlan {
   readonly isUneven: boolean;
   /** True if a state may be in a database, which takes no space here, and so outgrow other disks. */
   readonly hasDatabases: boolean;
-  /** False if a model store's file keeps its free pages for good, as on Windows. */
+  /** False if a model store's file never gives its free pages back, as on Windows. */
   readonly canShrink: boolean;
 }
