@@ -4,7 +4,12 @@ import { printable } from '../../internal/text.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
 import type { AdminStatus } from '../admin/admin-status.ts';
 import { EMPTY_STATUS } from '../admin/empty-status.ts';
-import { findRecoveryBlocker, NoStatusError, type Survivor } from './recovery-checks.ts';
+import {
+  findRecoveryBlocker,
+  NoStatusError,
+  RaftOnlyError,
+  type Survivor,
+} from './recovery-checks.ts';
 
 const { servers: members } = voters('a', 'b', 'c', 'd', 'e');
 const LOG = { clusterID: 'old', lastIndex: 10, lastTerm: 3 };
@@ -23,6 +28,11 @@ it.each<[string, Record<string, Partial<AdminStatus>>, string | null]>([
   ['one has a longer log', { b: { ...WITH_DATA, lastIndex: 11 } }, 'b has a newer log'],
   ['one has a later term', { b: { ...WITH_DATA, lastIndex: 9, lastTerm: 4 } }, 'b has a newer log'],
   ['a majority has data', { b: WITH_DATA, c: WITH_DATA }, '3 of 5 voters have their data'],
+  [
+    'one has its data back, which another has missed',
+    { b: WITH_DATA, c: { ...WITH_DATA, emptiedVoters: ['b'] } },
+    '3 of 5 voters have their data',
+  ],
   ['one knows a leader', { b: { ...WITH_DATA, leader: 'c' } }, 'c is the leader'],
   ['one still follows it', { b: { ...WITH_DATA, leader: 'a' } }, 'retry in ten seconds'],
   ['one was recovered', { b: { ...WITH_DATA, clusterID: 'new' } }, 'another cluster'],
@@ -99,7 +109,7 @@ it('counts a directory without a server ID toward the majority', () => {
 
 it.each([
   ['a', null],
-  ['stranger', expect.stringContaining('2 of 3 voters')],
+  ['outsider', expect.stringContaining('2 of 3 voters')],
 ])('judges a directory without a server ID if a member refuses %s', (id, expected) => {
   const three = members.slice(0, 3);
   const unlisted = [{ id, address: 'elsewhere' }];
@@ -120,10 +130,21 @@ it('does not treat a member that rejected the certificate as unreachable', () =>
 });
 
 it('does not advise stopping a member without a status, whose log may be the newest', () => {
-  const responses = members.map((member) => ({ member, status: new NoStatusError('no status') }));
+  const responses = members.map((member) => ({ member, status: new RaftOnlyError('no status') }));
   const blocker = findRecoveryBlocker({ id: 'a', ...LOG, members }, responses);
-  expect(blocker).toMatch(/newest log: follow \S+#recover-with-go-servers/);
+  expect(blocker).toMatch(/newest log.* follow \S+#recover-with-go-servers/);
   expect(blocker).not.toContain('stop it');
+});
+
+it('advises no other recovery if a member knows a leader', () => {
+  const [, b, c] = members;
+  const responses = [
+    { member: b, status: new RaftOnlyError('no status') },
+    { member: c, status: { ...EMPTY_STATUS, ...WITH_DATA, id: 'c', leader: 'b' } },
+  ];
+  expect(findRecoveryBlocker({ id: 'a', ...LOG, members }, responses)).toMatch(
+    /^the cluster is working/,
+  );
 });
 
 it('strips control characters from server-supplied text', () => {

@@ -19,6 +19,7 @@ import {
   type StatusResponse,
   type StatusResponses,
   statusesOf,
+  stillEmptied,
 } from './status-responses.ts';
 import { type Counts, toleranceOf } from './summary.ts';
 
@@ -284,8 +285,9 @@ function emptiedVoters(
   statuses: readonly AdminStatus[],
   claim: AdminStatus | undefined,
 ): ServerID[] {
+  if (claim === undefined) return stillEmptied(statuses);
   return statuses.flatMap((status) =>
-    status.emptiedVoters.filter((id) => status === (claim ?? status) || id === status.id),
+    status.emptiedVoters.filter((id) => status === claim || id === status.id),
   );
 }
 
@@ -387,7 +389,7 @@ function unlistedBeside(servers: readonly ServerView[], survey: StatusResponses)
  * Returns the non-members that respond at a member's address, and know a member from a newer log.
  * Without a cluster ID, nothing shows whether they have joined this cluster or belong to another.
  */
-function newerStrangers(survey: StatusResponses, reference: AdminStatus | null): LeaderInfo[] {
+function newerNonMembers(survey: StatusResponses, reference: AdminStatus | null): LeaderInfo[] {
   if (reference === null) return [];
   const own = statusesOf(survey);
   const isMember = ({ id, address }: Server): boolean =>
@@ -432,7 +434,7 @@ export function buildClusterView(survey: StatusResponses): ClusterView {
   const counts = { voters: voters.length, working: working.length, hasLeader: leader !== null };
   const unlisted =
     leader === null
-      ? [...unlistedBeside(servers, survey), ...newerStrangers({ ...survey, identity }, reference)]
+      ? [...unlistedBeside(servers, survey), ...newerNonMembers({ ...survey, identity }, reference)]
       : [];
   const { timeMs } = survey;
   return { timeMs, clusterID, reference, leader, servers, counts, rollCall, unlisted };

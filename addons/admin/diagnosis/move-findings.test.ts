@@ -194,7 +194,10 @@ it('sends a moved voter back if its roll call finds no majority', () => {
 
 it('does not count an emptied voter toward the majority of its own roll call', () => {
   const b = { ...NODES, ...LEADERLESS, emptiedVoters: ['a'] };
-  const text = describeCluster({ a: waiting('a', 'ab'), b, c: CONNECTION_REFUSED });
+  const [a, c] = [waiting('a', 'ab'), CONNECTION_REFUSED];
+  const text = describeCluster({ a: { ...a, isNew: true }, b, c });
   expect(text).not.toContain('members gone');
-  expect(text).toContain('quorum-');
+  expect(text).toContain('entry 18,204 of term 4');
+  // After a start on a wrong mount, it has its data again.
+  expect(describeCluster({ a, b, c })).toContain('members gone');
 });

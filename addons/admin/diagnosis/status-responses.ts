@@ -70,6 +70,16 @@ export function isNewIn(response: StatusResponse): boolean {
   return response.kind === 'raft' && response.isNew === true;
 }
 
+/** Returns the voters that any server reports as emptied, unless they have their data back. */
+export function stillEmptied(statuses: readonly AdminStatus[]): ServerID[] {
+  // After a start on a wrong mount, a peer learns nothing new from a voter that has moved.
+  const isIntact = (id: ServerID): boolean =>
+    statuses.some(
+      (one) => one.id === id && one.hasData && !one.isNew && !one.emptiedVoters.includes(id),
+    );
+  return statuses.flatMap(({ emptiedVoters }) => emptiedVoters).filter((id) => !isIntact(id));
+}
+
 /** True if the port is open, but no node seems to serve it yet. */
 export function mayBeStarting(response: StatusResponse): boolean {
   return response.kind === 'rejected' && response.mayBeStarting === true;
