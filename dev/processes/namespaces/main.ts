@@ -43,7 +43,14 @@ class Values implements FSM {
 
   snapshot(): ReturnType<FSM['snapshot']> {
     const state = Buffer.from(JSON.stringify([...this.byKey]));
-    return { persist: async (sink) => void (await sink.write(state)), release() {} };
+    return {
+      async persist(sink) {
+        await sink.write(state);
+        // Otherwise, the log would stay until the next snapshot.
+        await sink.close();
+      },
+      release() {},
+    };
   }
 
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
