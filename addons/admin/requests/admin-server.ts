@@ -14,7 +14,7 @@ import { logHandlers } from './read-log.ts';
 import { PROBE_KIND, RELAY_KIND, RELAYED_KIND, Relay, readRelay, readRelayed } from './relay.ts';
 import type { AdminTarget, Handler } from './request.ts';
 import { restoreHandlers } from './restore.ts';
-import { PADDING_BYTES, statusHandlers } from './status.ts';
+import { PADDING_BYTES, STATUS, statusHandlers } from './status.ts';
 import { StreamSlot } from './stream-slot.ts';
 import { CHALLENGE_KIND, PROOF_KIND, tokenFromEnv } from './token.ts';
 
@@ -141,7 +141,8 @@ export class AdminServer {
     }
     const { id } = this.#target.status();
     const isStatus = this.#handlers.get(request.kind)?.permission === 'status';
-    if (!isStatus && request.id !== id) {
+    // Only a status says who has responded.
+    if (request.kind !== STATUS.kind && request.id !== id) {
       throw new RaftError('ERR_PEER_ID_MISMATCH', `expected server ${request.id}, got ${id}`);
     }
     if (!isStatus && request.permission !== 'admin') {

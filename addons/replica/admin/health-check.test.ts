@@ -30,10 +30,13 @@ it('reports a peer as unreachable if the link drops only large messages', async 
   expect(await unreachableFromA()).toEqual(['c']);
 });
 
-it('applies the request size limit to a relayed health check', async () => {
+it.each([
+  ['is too large', 'a', 5000, 'at most 4096 bytes'],
+  ['is meant for another server', 'c', 1, 'expected server c, got a'],
+])('refuses a relayed health check that %s', async (_, id, targets, error) => {
   const { all } = await setUp();
-  const inner = { kind: HEALTH_CHECK.kind, body: encodeBody(Array(5000).fill('b')) };
-  const body = encodeBody({ ...inner, id: 'a', caller: 'x', permission: 'status' });
+  const inner = { kind: HEALTH_CHECK.kind, body: encodeBody(Array(targets).fill('b')) };
+  const body = encodeBody({ ...inner, id, caller: 'x', permission: 'status' });
   const asking = all.asAdminClient((stream, clock) =>
     new AdminClient(dialerOver(stream), clock, '').call('sim:a', {
       kind: RELAYED_KIND,
@@ -41,7 +44,7 @@ it('applies the request size limit to a relayed health check', async () => {
       timeoutMs: 4000,
     }),
   );
-  await expect(asking).rejects.toThrow('at most 4096 bytes');
+  await expect(asking).rejects.toThrow(error);
 });
 
 it('reaches a peer whose host rebooted since the previous health check', async () => {
