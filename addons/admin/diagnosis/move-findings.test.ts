@@ -193,7 +193,7 @@ it('sends a moved voter back if its roll call finds no majority', () => {
 });
 
 it('does not count an emptied voter toward the majority of its own roll call', () => {
-  const b = { ...NODES, ...LEADERLESS, emptiedVoters: ['a'] };
+  const b = { ...NODES, ...LEADERLESS, address: newAddress('b'), emptiedVoters: ['a'] };
   const [a, c] = [waiting('a', 'ab'), CONNECTION_REFUSED];
   const text = describeCluster({ a: { ...a, isNew: true }, b, c });
   expect(text).not.toContain('members gone');
