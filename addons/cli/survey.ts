@@ -1,30 +1,26 @@
-import { printable } from '../../internal/text.ts';
 import { sleep } from '../../internal/time/wait.ts';
-import { asError } from '../../raft/internal.ts';
 import type { UnreachablePeer } from '../admin/diagnosis/health-check.ts';
 import type { DiagnosisInput, StatusResponses } from '../admin/diagnosis/status-responses.ts';
-import { DialError } from '../admin/requests/admin-client.ts';
-import { HEALTH_CHECK, HEALTH_PROBE_TIMEOUT_MS } from '../admin/requests/health-check.ts';
+import {
+  HEALTH_CHECK,
+  HEALTH_PROBE_TIMEOUT_MS,
+  PROBE_LINK,
+} from '../admin/requests/health-check.ts';
 import type { Connection, Recipient } from './connection.ts';
 import { queryMember } from './survey/query-server.ts';
 import { collectHealthInput, type SurveyClient, takeSurvey } from './survey/take-survey.ts';
 
-/** Tests the link to a server without the admin API, by having `from` relay a Raft probe. */
+/** Tests the link to a server without the admin API. */
 async function probeLink(
   connection: Connection,
   from: Recipient,
-  to: Recipient,
+  { id }: Recipient,
 ): Promise<UnreachablePeer[]> {
-  // A request is never relayed twice.
-  if (connection.routes.needsRelay(from)) return [];
-  try {
-    const { id } = await connection.probe({ to, via: from }, HEALTH_PROBE_TIMEOUT_MS);
-    return [to.id, ''].includes(id) ? [] : [{ id: to.id, error: `${id} responds at its address` }];
-  } catch (error) {
-    return error instanceof DialError
-      ? []
-      : [{ id: to.id, error: printable(asError(error).message) }];
-  }
+  // If `from` does not respond, its health check fails too.
+  const error = await connection
+    .call(from, PROBE_LINK, id, 2 * HEALTH_PROBE_TIMEOUT_MS)
+    .catch(() => null);
+  return error === null ? [] : [{ id, error }];
 }
 
 function newSurveyClient(connection: Connection): SurveyClient {

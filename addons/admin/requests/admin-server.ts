@@ -45,7 +45,7 @@ export class AdminServer {
     this.#healthChecker = new HealthChecker(target);
     const handlers = [
       ...statusHandlers(target),
-      this.#healthChecker.handler,
+      ...this.#healthChecker.handlers,
       ...membersHandlers(target),
       takeSnapshotHandler(target),
       confirmResetHandler(target),

@@ -17,7 +17,7 @@ import { newTLSStreamLayer, type TLSOptions } from '../../../transport/stream/tl
 import { EMPTY_STATUS } from '../../admin/empty-status.ts';
 import { AdminClient, dialerOver } from '../../admin/requests/admin-client.ts';
 import { encodeBody } from '../../admin/requests/bodies.ts';
-import { HEALTH_CHECK } from '../../admin/requests/health-check.ts';
+import { HEALTH_CHECK, PROBE_LINK } from '../../admin/requests/health-check.ts';
 import { RELAY_KIND, RELAYED_KIND } from '../../admin/requests/relay.ts';
 import { STATUS } from '../../admin/requests/status.ts';
 import { adminProtocol } from '../../admin/serve-admin.ts';
@@ -88,6 +88,7 @@ it('limits an untrusted client on a non-TLS port to status and health check requ
   expect(await permittedKinds(layer, cluster.addresses.a)).toEqual([
     STATUS.kind,
     HEALTH_CHECK.kind,
+    PROBE_LINK.kind,
   ]);
   expect(membersOf(cluster.server('a').raft)).toEqual(before);
 });
@@ -123,6 +124,7 @@ describe('a read-only certificate', () => {
     expect(await permittedKinds(layer, cluster.addresses.a)).toEqual([
       STATUS.kind,
       HEALTH_CHECK.kind,
+      PROBE_LINK.kind,
     ]);
     const stream = await layer.dial(cluster.addresses.a, GENEROUS_MS);
     const close = () => stream.destroy();

@@ -68,6 +68,9 @@ it('finds a broken link to a Go follower, without which no next leader is electe
   expect(await cli.status('sim:a')).toBe('HEALTHY');
   sim.cut(followers.slice(0, 1), followers.slice(1));
   expect(await cli.status('sim:a')).toMatch(/^AT RISK\nlink-broken /);
+  // The same holds if the CLI reaches that follower only through the leader.
+  sim.world.network.cut('sim:operator', 'sim:b');
+  expect(await cli.status('sim:a')).toMatch(/^AT RISK\nlink-broken /);
 });
 
 it('advises the removal of a lost member whose name leads to another member', async () => {
