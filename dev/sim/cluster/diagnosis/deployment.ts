@@ -153,7 +153,7 @@ export class Deployment {
   /** True if no disk has the data that this server had. */
   hasLostData(id: ServerID): boolean {
     const host = this.machineOf(id);
-    if (host === undefined) return true;
+    if (host === undefined || (this.keptStopped.has(host) && isEmpty(host))) return true;
     return this.emptied.has(host) && (host.raft?.status().isNew ?? isEmpty(host));
   }
 
