@@ -155,6 +155,15 @@ describe('the non-voter of a cluster that has moved', () => {
     },
   );
 
+  it('is reported as missing by a server without serveCluster too', async () => {
+    const { sim, voters, joinAll, restart, write } = await setUp();
+    const moved = await restart(voters, 'sim:new-');
+    await joinAll(moved);
+    const leader = await write(moved, 'first');
+    const plain = await sim.restart(leader, leader.address, { serves: 'admin' });
+    expect(await sim.request(plain, STATUS, null)).toMatchObject({ unfound: ['z'] });
+  });
+
   it('needs nothing if only a minority has moved', async () => {
     const { voters, z, joinAll, restart, write } = await setUp();
     const all = [...(await restart(voters.slice(0, 1), 'sim:new-')), ...voters.slice(1)];
