@@ -137,11 +137,11 @@ it('does not advise stopping a member without a status, whose log may be the new
 });
 
 it('advises no other recovery if a member knows a leader', () => {
-  const [, b, c] = members;
-  const responses = [
-    { member: b, status: new RaftOnlyError('no status') },
-    { member: c, status: { ...EMPTY_STATUS, ...WITH_DATA, id: 'c', leader: 'b' } },
-  ];
+  const follower = { ...EMPTY_STATUS, ...WITH_DATA, id: 'c', leader: 'b' };
+  const responses = members.map((member) => ({
+    member,
+    status: member.id === 'c' ? follower : new RaftOnlyError('no status'),
+  }));
   expect(findRecoveryBlocker({ id: 'a', ...LOG, members }, responses)).toMatch(
     /^the cluster is working/,
   );

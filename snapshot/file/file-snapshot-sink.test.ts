@@ -323,12 +323,14 @@ it('keeps a durable snapshot when an old one cannot be reaped, and reaps it late
   expect(await readdir(join(base, 'snapshots'))).toHaveLength(1);
 });
 
-it.each([
+it.each<[string, (call: string, previous?: string) => boolean]>([
   ['its removal', (call) => call.startsWith('remove ')],
-  ['the sync after its rename', (_, previous) => /^rename .*\.tmp$/.test(previous)],
+  ['the sync after its rename', (_, previous = '') => /^rename .*\.tmp$/.test(previous)],
 ])('frees a reaped snapshot later if %s fails', async (_, fails) => {
-  const { measure, sizeOf } = nodeFileSystem;
-  const disk = Object.assign(new WatchedFileSystem(), { measure, sizeOf });
+  const disk = Object.assign(new WatchedFileSystem(), {
+    measure: async () => ({ device: 0, totalBytes: 1e9, freeBytes: 1e9 }),
+    sizeOf: async (path: string) => (await readFile(path)).length,
+  });
   const store = await newStore(disk);
   const old = await takeSnapshot(store, 10);
   disk.failOn = (call) => fails(call, disk.calls.at(-2));
@@ -346,7 +348,7 @@ it.each([
 it('retries a failed cancel() at the next snapshot, and keeps one in progress', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);
-  const create = (index) => store.create(1, index, 3, configuration, 2, addressTransport);
+  const create = (index: number) => store.create(1, index, 3, configuration, 2, addressTransport);
   const [canceled, open] = [await create(10), await create(11)];
   disk.failOn = (call) => call.startsWith('remove ');
   await expect(canceled.cancel()).rejects.toThrow('injected failure');
