@@ -157,6 +157,7 @@ it('does not rule out a moved leader if a voter cannot say whom it follows', () 
   const c = CONNECTION_REFUSED;
   expect(describeCluster({ a, b, c })).toMatch(/^UNKNOWN.*restart a at 10.0.0.1:7400/s);
   expect(describeCluster({ a, b, c })).not.toContain('recover');
+  expect(describeCluster({ a, b, c: TIMED_OUT })).toContain('restart a at 10.0.0.1:7400');
   expect(describeCluster({ a: stayed, b, c })).toMatch(/^DOWN/);
   expect(describeCluster({ a, b: stayed, c })).toMatch(/^DOWN/);
   expect(describeCluster({ a, b: c, c })).toMatch(/^DOWN.*recover from a/s);
