@@ -103,6 +103,8 @@ export class SmallDisks {
     const expectUnlessStranded = async (next: NextEntry, what: string, attempt: Attempt) => {
       if (await succeeds(attempt)) return;
       if (this.#restartAfterFailedSync() && (await succeeds(attempt))) return;
+      // Retained snapshots can take even the space for deletions.
+      if (next === 'deletion' && this.enlargeForKeptSpace() && (await succeeds(attempt))) return;
       const isCrowded = this.#capacities().some(({ otherBytes }) => otherBytes > 0);
       const mayLag = !areAlike || isCrowded || this.#hasVoterLeft();
       if (!mayLag || !isBacklogTooLarge(this.#cluster, this.#sent, next)) {
