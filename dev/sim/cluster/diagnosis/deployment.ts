@@ -203,7 +203,9 @@ export class Deployment {
 
   /** Cuts a link in both directions, wherever its machines move. */
   cut(...cuts: readonly Cut[]): void {
-    this.#cuts = [...this.#cuts, ...cuts];
+    // No request can test a link between two servers that lack the admin API.
+    const isTestable = (cut: Cut) => cut.some((host) => host === null || this.hasAdmin(host));
+    this.#cuts = [...this.#cuts, ...cuts.filter(isTestable)];
     this.#applyCuts();
   }
 

@@ -198,7 +198,7 @@ export async function recoverFrom(deployment: Deployment, first: Host): Promise<
     }
     const isRaftOnly = (host: Host) => !deployment.hasAdmin(host) && !stopped.has(host);
     if (refusal.includes('#recover-with-go-servers') && running.some(isRaftOnly)) {
-      if (deployment.hosts.every((host) => running.includes(host)))
+      if (deployment.hosts.every((host) => running.includes(host) || isEmpty(host)))
         return recoverInCode(deployment);
     }
     const isNonvoter = deployment.site.machines.nonvoters.has(survivor.id);
