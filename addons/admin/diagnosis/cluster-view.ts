@@ -242,15 +242,20 @@ function locate(survey: StatusResponses, member: Server, rollCall: RollCallView 
       idIn(response) === id && statusIn(response)?.address === address;
     const queried =
       survey.servers.find(isThere) ?? survey.servers.find((one) => one.address === address);
-    return { id, address, response: queried?.response ?? NOT_QUERIED };
+    const response = queried?.response ?? NOT_QUERIED;
+    // It may have moved again since the roll call.
+    const isGone =
+      queried?.response.kind === 'unreachable' && responseElsewhere(survey, id) !== null;
+    if (!isGone) return { id, address, response };
   }
   const listed = findQueryResult(survey, member)?.response ?? NOT_QUERIED;
   const response = (listed.kind === 'unreachable' && responseElsewhere(survey, id)) || listed;
   const successor = rollCall?.found.find((one) => one.id !== id && one.id === idIn(response));
-  if (successor?.address !== address) return { id, address, response };
+  if (successor?.address !== member.address) return { id, address: member.address, response };
   // That is not this member under a wrong ID, and says no more about it than a closed port.
   const error = `${successor.id} has moved to its address`;
-  return { id, address, response: { kind: 'unreachable', error, isPortClosed: true } as const };
+  const closed = { kind: 'unreachable', error, isPortClosed: true } as const;
+  return { id, address: member.address, response: closed };
 }
 
 function conditionOf(

@@ -47,6 +47,8 @@ it('names a non-voter that no roll call has found, and both remedies', () => {
   const node = { ...NODES, members: withNonvoter, unfound: ['c'] };
   const text = describeCluster({ a: node, b: node, c: { ...node, ...LEADERLESS } });
   expect(text).toContain('nonvoter-not-found: c was not found at 10.0.0.3:7400');
+  const moved = { ...node, ...LEADERLESS, address: newAddress('c') };
+  expect(describeCluster({ a: node, b: node, c: moved })).toContain('10.0.0.1:7400 c new-c:7400`');
   expect(text).toMatch(/if c is permanently lost.*quorate members remove 10.0.0.1:7400 c`/);
   expect(text).toContain('quorate members add --nonvoter 10.0.0.1:7400 c 10.0.0.3:7400`');
   const { servers } = diagnoseCluster(clusterFixture({ a: node, b: node, c: TIMED_OUT }));
@@ -201,4 +203,27 @@ it('does not count an emptied voter toward the majority of its own roll call', (
   expect(text).toContain('entry 18,204 of term 4');
   // After a start on a wrong mount, it has its data again.
   expect(describeCluster({ a, b, c })).toContain('members gone');
+});
+
+it('points to the network if the leader cannot reach an empty server', () => {
+  const failure = { code: '', summary: 'the request timed out', detail: '', entry: '', timeMs: 0 };
+  const c = { ...LEADERLESS, hasData: false };
+  const cutOff = describeCluster({ all: NODES, a: withFollowers({ failure }), c });
+  expect(cutOff).toMatch(/server-empty: .*check the network from the leader to 10.0.0.3:7400/);
+  expect(describeCluster({ all: NODES, c })).not.toContain('check the network');
+});
+
+it('finds a voter that has left the address at which a roll call found it', () => {
+  const fixture = clusterFixture({ a: waiting('a', 'ab'), b: { ...NODES, ...LEADERLESS } });
+  const former = { id: 'b', address: newAddress('b'), response: CONNECTION_REFUSED, via: '' };
+  const { servers } = diagnoseCluster({ ...fixture, servers: [...fixture.servers, former] });
+  expect(servers[1]).toMatchObject({ id: 'b', address: '10.0.0.2:7400', isWorking: true });
+});
+
+it('sends a moved voter back if a running quorum elects nobody', () => {
+  const text = describeCluster({
+    all: { ...NODES, ...LEADERLESS },
+    a: { address: newAddress('a') },
+  });
+  expect(text).toMatch(/no-leader: .*restart a at 10.0.0.1:7400/);
 });
