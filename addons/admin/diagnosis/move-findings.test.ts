@@ -202,7 +202,7 @@ it('does not count an emptied voter toward the majority of its own roll call', (
   expect(text).not.toContain('members gone');
   expect(text).toContain('entry 18,204 of term 4');
   // After a start on a wrong mount, it has its data again.
-  expect(describeCluster({ a, b, c })).toContain('members gone');
+  expect(describeCluster({ a, b, c })).toMatch(/members gone.*can reach each other/);
 });
 
 it('points to the network if the leader cannot reach an empty server', () => {

@@ -231,7 +231,7 @@ const WORDING: readonly (readonly [RegExp, Remedy])[] = [
   [/^(\S+) runs at \S+ add it to the seeds/, checkLinks],
   [/^if both addresses lead to (\S+), check the network/, repairLinks],
   [
-    /^retry in ten seconds; .* read the logs/,
+    /^retry in ten seconds; .* read the logs|running voters can reach each other/,
     ({ deployment }) => deployment.repairLinks(deployment.hosts),
   ],
   [/^if this persists, (\S+) may have the longest log/, stopBlocker],
