@@ -244,9 +244,8 @@ function locate(survey: StatusResponses, member: Server, rollCall: RollCallView 
       survey.servers.find(isThere) ?? survey.servers.find((one) => one.address === address);
     const response = queried?.response ?? NOT_QUERIED;
     // It may have moved again since the roll call.
-    const isGone =
-      queried?.response.kind === 'unreachable' && responseElsewhere(survey, id) !== null;
-    if (!isGone) return { id, address, response };
+    const isClosed = response.kind === 'unreachable' && response.isPortClosed;
+    if (!isClosed || responseElsewhere(survey, id) === null) return { id, address, response };
   }
   const listed = findQueryResult(survey, member)?.response ?? NOT_QUERIED;
   const response = (listed.kind === 'unreachable' && responseElsewhere(survey, id)) || listed;
