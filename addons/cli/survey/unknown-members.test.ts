@@ -247,7 +247,8 @@ it('sends back a moved voter without the ID that cannot recognize a named one', 
   const c = await start('c', 'c', CLUSTER, 'sim:c');
   for (const one of [b, c]) await join(one);
   await sim.run(10_000);
-  const advice = /\nvoters-moved.*c runs at .*restart b at sim:b, its listed address; see/;
+  const advice =
+    /\nvoters-moved.*c runs at .*restart b at sim:b, its listed address\. Never.*; see/;
   expect(await simulatedCLI(sim).status(b.address)).toMatch(advice);
   const back = await sim.restart(b, 'sim:b');
   await sim.call(back, () => back.apply('x', 30_000));
