@@ -227,3 +227,11 @@ it('sends a moved voter back if a running quorum elects nobody', () => {
   });
   expect(text).toMatch(/no-leader: .*restart a at 10.0.0.1:7400/);
 });
+
+it('sends a moved voter back if its leader cannot list the new address', () => {
+  const a = withFollowers({ sinceLastContactMs: 9000 });
+  const c = { ...LEADERLESS, address: newAddress('c') };
+  const stalled = clusterFixture({ all: NODES, a, c }, MEMBERS, { a: { commitWaitMs: 9000 } });
+  const finding = diagnoseCluster(stalled).findings.find(({ id }) => id === 'c');
+  expect(finding?.advice.at(-1)).toContain('restart c at 10.0.0.3:7400');
+});
