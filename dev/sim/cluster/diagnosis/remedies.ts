@@ -144,10 +144,14 @@ function addAs(action: 'add' | 'addNonvoter'): Remedy {
 }
 
 /** If a restarted server finds no leader, "A server does not join" says to check the network. */
-const bringBack: Remedy = async (scene, leader, id, address) =>
-  (await addAs('addNonvoter')(scene, leader, id, address)) ||
-  (await repairLinks(scene, id)) ||
-  restart(scene, id);
+const bringBack: Remedy = async (scene, leader, id, listed) => {
+  const address = scene.deployment.machineOf(id)?.address ?? listed;
+  return (
+    (await addAs('addNonvoter')(scene, leader, id, address)) ||
+    (await repairLinks(scene, id)) ||
+    restart(scene, id)
+  );
+};
 
 const addSpace = on((_, { disk: { capacity } }) => {
   if (!capacity?.otherBytes) return false;

@@ -1,4 +1,4 @@
-import type { Diagnosis } from '../../../../addons/admin/diagnosis/diagnosis-types.ts';
+import type { Diagnosis, ServerRow } from '../../../../addons/admin/diagnosis/diagnosis-types.ts';
 import { randomInteger } from '../../../../internal/random.ts';
 import { asError } from '../../../../raft/errors.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
@@ -31,6 +31,8 @@ const ROUND_MS = 6000;
 const MAX_ROUNDS = 30;
 /** How often a failure tolerance is tested before the cluster is healthy. */
 const TRIAL_CHANCE = 0.3;
+
+const hasStatus = ({ isRaftOnly }: ServerRow): boolean => isRaftOnly === false;
 
 /** What `status` says when it is run against one server. */
 interface Report {
@@ -139,8 +141,10 @@ class NodeDiagnosisRun {
       if (round === MAX_ROUNDS) {
         this.#failOn(sick ?? reports[0], ['advice-restores-health', 'the advice was followed']);
       }
+      // A server that does not serve the admin API yet cannot test its links.
+      const isTested = own.every(({ diagnosis }) => diagnosis.servers.some(hasStatus));
       if (boldest === undefined) restartAndReconnect(deployment);
-      else if (boldest.diagnosis.failureTolerance && deployment.chance(TRIAL_CHANCE)) {
+      else if (boldest.diagnosis.failureTolerance && deployment.chance(TRIAL_CHANCE) && isTested) {
         await this.#testTolerance(boldest);
       } else await operator.follow(reports.map(({ diagnosis }) => diagnosis));
       await deployment.wait(ROUND_MS);

@@ -57,6 +57,10 @@ export async function addNode(deployment: Deployment, host: Host): Promise<boole
     if (isRemoved) await startEmpty(deployment, [host]);
     return isRemoved;
   }
+  if (listed === undefined && refusal.message.includes('start it empty under a new ID')) {
+    await startEmpty(deployment, [host]);
+    return true;
+  }
   // A lost member at that address has a finding of its own.
   const holder = leader.raft?.status().members.find((member) => member.address === address);
   if (holder === undefined || holder.id === id || deployment.hasLostData(holder.id)) return false;
