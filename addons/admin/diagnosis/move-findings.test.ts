@@ -139,6 +139,7 @@ it('sends back a moved member only if it lacks the cluster ID', () => {
   const c = { ...LEADERLESS, address: newAddress('c') };
   const back = 'restart c at 10.0.0.3:7400';
   expect(describeCluster({ all: NODES, a, c: { ...c, clusterID: '' } })).toContain(back);
+  expect(describeCluster({ all: NODES, a, c: { ...c, clusterID: '' } })).toContain('a copy of c');
   expect(describeCluster({ all: NODES, a, c })).not.toContain(back);
 });
 
